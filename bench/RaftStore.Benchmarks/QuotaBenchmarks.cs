@@ -1,3 +1,4 @@
+using System.Text;
 using BenchmarkDotNet.Attributes;
 using RaftStore.Benchmarks.Support;
 using RaftStore.Kv;
@@ -59,7 +60,7 @@ public class QuotaBenchmarks
         Apply(new SetQuotaCommand(default).Encode());
     }
 
-    private static byte[] PrefixOf(int tenant) => System.Text.Encoding.ASCII.GetBytes($"tenants/{tenant:D4}/");
+    private static byte[] PrefixOf(int tenant) => Encoding.ASCII.GetBytes($"tenants/{tenant:D4}/");
 
     private void Apply(ReadOnlyMemory<byte> command) => _store.Apply(++_index, _index, command.Span);
 }

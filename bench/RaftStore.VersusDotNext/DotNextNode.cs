@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Net;
 using DotNext.Buffers;
@@ -92,10 +93,10 @@ internal sealed class DotNextNode : IContender
 
         protected override ValueTask<bool> ApplyAsync(LogEntry entry, CancellationToken token)
         {
-            if (entry.TryGetPayload(out System.Buffers.ReadOnlySequence<byte> payload) && payload.Length >= sizeof(long) && !entry.IsConfiguration)
+            if (entry.TryGetPayload(out ReadOnlySequence<byte> payload) && payload.Length >= sizeof(long) && !entry.IsConfiguration)
             {
                 Span<byte> number = stackalloc byte[sizeof(long)];
-                System.Buffers.BuffersExtensions.CopyTo(payload.Slice(0, sizeof(long)), number);
+                BuffersExtensions.CopyTo(payload.Slice(0, sizeof(long)), number);
                 lock (_all)
                 {
                     _all.Add(BinaryPrimitives.ReadInt64LittleEndian(number));

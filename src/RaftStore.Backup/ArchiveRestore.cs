@@ -44,7 +44,7 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
     }
 
     private static string Range((long First, long Last) revisions) => revisions.First == revisions.Last
-        ? FormattableString.Invariant($"revision {revisions.First}") : FormattableString.Invariant($"revisions {revisions.First} to {revisions.Last}");
+        ? $"revision {revisions.First}" : $"revisions {revisions.First} to {revisions.Last}";
 
     private RestoredStore Attempt(BackupCatalog catalog)
     {
@@ -155,7 +155,7 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
 
         if (catalog.Manifest is null)
         {
-            Doubt(FormattableString.Invariant($"{catalog.Cluster}/manifest is missing or damaged, so nothing proves that revision {reached} is the newest"));
+            Doubt($"{catalog.Cluster}/manifest is missing or damaged, so nothing proves that revision {reached} is the newest");
         }
 
         _warnings.Add($"the archive ends at {ArchiveFile.Format(plan.Max(file => file.Time))}. If the cluster had later changes, they were not archived");

@@ -90,7 +90,7 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
         AmazonClientException when failure.Message.Contains("credentials", StringComparison.OrdinalIgnoreCase) =>
             "no credentials were found. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE",
         HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => ExplainTls(failure.GetBaseException()),
-        { InnerException: { } cause } when !failure.Message.Contains(cause.Message, StringComparison.Ordinal) => $"{failure.Message} {Explain(cause)}",
+        { InnerException: { } cause } when !failure.Message.Contains(cause.Message) => $"{failure.Message} {Explain(cause)}",
         _ => failure.Message,
     };
 
@@ -104,6 +104,6 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
             : Names("certificate") ? $"the server's certificate was refused. {cause.Message}"
             : $"the TLS handshake failed. If the server has no TLS, use http://. {cause.Message}";
 
-        bool Names(string fault) => cause is AuthenticationException && cause.Message.Contains(fault, StringComparison.Ordinal);
+        bool Names(string fault) => cause is AuthenticationException && cause.Message.Contains(fault);
     }
 }

@@ -43,7 +43,7 @@ public sealed class BackupArchive : IDisposable
             throw new BackupException(BackupError.InvalidArgument, $"the S3 endpoint '{s3Endpoint}' is not a URL. Use https://HOST:PORT or http://HOST:PORT");
         }
 
-        if (location.Length > 0 && !location.Contains(":/", StringComparison.Ordinal) && endpoint is null)
+        if (location.Length > 0 && !location.Contains(":/") && endpoint is null)
         {
             Location = Directory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(location));
             _target = new DirectoryTarget(Directory, FileSystems.Default);
@@ -255,7 +255,7 @@ public sealed class BackupArchive : IDisposable
     {
         if ((after, revision) != (file.After, file.Revision))
         {
-            throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"It ends at revision {revision}, and does not match its name."));
+            throw new FormatException($"It ends at revision {revision}, and does not match its name.");
         }
     }
 

@@ -94,7 +94,7 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
             return plan;
         }
 
-        throw NotFound(reached == LastRevision ? FormattableString.Invariant($"revision {point.Revision} was not archived") : GapAfter(reached));
+        throw NotFound(reached == LastRevision ? $"revision {point.Revision} was not archived" : GapAfter(reached));
     }
 
     /// <summary>Returns the consecutive change files that start at the given revision, and stops at the first gap. The result includes files that change only
@@ -111,14 +111,14 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
         }
     }
 
-    internal string GapAfter(long revision) => FormattableString.Invariant($"the archived changes have a gap after revision {revision}")
+    internal string GapAfter(long revision) => $"the archived changes have a gap after revision {revision}"
         + (Missing.Where(file => file.Revision > revision).Min(ArchiveFile.ByName) is { } next ? $", and {next.Path} is missing or unreadable" : "");
 
     internal BackupException NotFound(string why)
     {
         string ranges = string.Join(", ", Ranges().Select(range => string.Create(CultureInfo.InvariantCulture,
             $"{range.FirstRevision} to {range.LastRevision} ({ArchiveFile.Format(range.FirstTime)} to {ArchiveFile.Format(range.LastTime)})")));
-        string missing = Missing.FirstOrDefault(file => file.After is null && !why.Contains(file.Path, StringComparison.Ordinal)) is { } backup
+        string missing = Missing.FirstOrDefault(file => file.After is null && !why.Contains(file.Path)) is { } backup
             ? $". The backup {backup.Path} is missing or unreadable" : "";
         return new BackupException(BackupError.NotFound, why + missing + (ranges.Length == 0 ? "" : $". Choose one of these revisions: {ranges}"));
     }

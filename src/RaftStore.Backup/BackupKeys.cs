@@ -138,7 +138,7 @@ public sealed partial class BackupKeys
         public string Id { get; } = IdOf(Bytes);
     }
 
-    private sealed class DecryptedFile : IReadableFile
+    private sealed class DecryptedFile : ChunkedFile
     {
         private readonly IReadableFile _file;
         private readonly AesGcm _cipher;
@@ -152,23 +152,9 @@ public sealed partial class BackupKeys
             LengthBytes = (_lastNumber * ChunkBytes) + Load(_lastNumber).Length;
         }
 
-        public long LengthBytes { get; }
+        public override void Dispose() => _cipher.Dispose();
 
-        public int Read(long offsetBytes, Span<byte> target)
-        {
-            int total = (int)Math.Clamp(LengthBytes - offsetBytes, 0, target.Length);
-            for (int done = 0; done < total;)
-            {
-                ReadOnlySpan<byte> rest = Load((offsetBytes + done) / ChunkBytes)[(int)((offsetBytes + done) % ChunkBytes)..];
-                int count = Math.Min(rest.Length, total - done);
-                rest[..count].CopyTo(target[done..]);
-                done += count;
-            }
-
-            return total;
-        }
-
-        public void Dispose() => _cipher.Dispose();
+        protected override ReadOnlySpan<byte> Fetch(long offset) => Load(offset / ChunkBytes)[(int)(offset % ChunkBytes)..];
 
         private ReadOnlySpan<byte> Load(long number)
         {
@@ -177,8 +163,8 @@ public sealed partial class BackupKeys
                 _loaded = (-1, 0);
                 long offset = HeaderBytes + (number * _chunk.Length);
                 int count = _file.Read(offset, _chunk) - TagBytes;
-                _loaded = count >= 0 && TryDecrypt(number, count) ? (number, count) : throw new FormatException(string.Create(CultureInfo.InvariantCulture,
-                    $"The chunk at offset {offset} is not authentic: the file was changed, truncated or renamed."));
+                _loaded = count >= 0 && TryDecrypt(number, count) ? (number, count) : throw new FormatException(
+                    $"The chunk at offset {offset} is not authentic: the file was changed, truncated or renamed.");
             }
 
             return _chunk.AsSpan(0, _loaded.Count);

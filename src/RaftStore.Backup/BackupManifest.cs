@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Security.Cryptography;
 using System.Text;
+using RaftStore.Contracts;
 
 namespace RaftStore.Backup;
 
@@ -123,7 +124,7 @@ public sealed record BackupManifest(ClusterId Cluster)
         }
 
         ILookup<string, string> lines = rest.Select(line => line.Split(' ', 2)).ToLookup(parts => parts[0], parts => parts[^1]);
-        return !long.TryParse(lines["from"].FirstOrDefault(), NumberStyles.None, CultureInfo.InvariantCulture, out long first) ? null : new(cluster)
+        return !Digits.TryParse(lines["from"].FirstOrDefault(), out long first) ? null : new(cluster)
         {
             Members = string.Concat(lines["members"].SelectMany(text => text).Where(letter => !char.IsControl(letter))),
             FirstRevision = first,

@@ -236,7 +236,7 @@ public sealed class S3Target : BackupTarget
     }
 
     /// <summary>Reads an object one range at a time, so that no connection stays open while the reader pauses.</summary>
-    private sealed class S3Download : IReadableFile
+    private sealed class S3Download : ChunkedFile
     {
         private readonly S3Target _target;
         private readonly GetObjectRequest _request;
@@ -267,23 +267,7 @@ public sealed class S3Target : BackupTarget
             }
         }
 
-        public long LengthBytes { get; }
-
-        public int Read(long offsetBytes, Span<byte> into)
-        {
-            int total = (int)Math.Clamp(LengthBytes - offsetBytes, 0, into.Length);
-            for (int done = 0; done < total;)
-            {
-                ReadOnlySpan<byte> rest = Fetch(offsetBytes + done);
-                int count = Math.Min(total - done, rest.Length);
-                rest[..count].CopyTo(into[done..]);
-                done += count;
-            }
-
-            return total;
-        }
-
-        public void Dispose()
+        public override void Dispose()
         {
             if (Interlocked.Exchange(ref _window, null) is { } window)
             {
@@ -292,7 +276,7 @@ public sealed class S3Target : BackupTarget
         }
 
         /// <summary>The bytes from an offset to the end of its window.</summary>
-        private ReadOnlySpan<byte> Fetch(long offset)
+        protected override ReadOnlySpan<byte> Fetch(long offset)
         {
             if (offset < _loaded.Start || offset >= _loaded.Start + _loaded.Count)
             {

@@ -116,7 +116,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         if (IsFailedCondition(request, response))
         {
-            return new PutResult { Applied = false, Revision = response.Number("RaftStore-Revision") ?? 0, CurrentModRevision = response.TaggedRevision() };
+            return new PutResult { Applied = false, Revision = response.RevisionOrZero, CurrentModRevision = response.TaggedRevision() };
         }
 
         PutKeyResponse result = response.Read(ApiJson.Default.PutKeyResponse);
@@ -181,7 +181,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
             .AddFlag("keys_only", options.KeysOnly)
             .AddFlag("reverse", options.Reverse)
             .Add(options.Consistency)
-            .AddRevision(options.Revision)
+            .Add("revision", options.Revision)
             .Add("at", _history.MomentOf(options.At, options.Revision))
             .Add("limit", options.PageSize);
         if (cursor is not null)
@@ -208,7 +208,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     public async Task<long> CountAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default)
     {
         options ??= new ListOptions();
-        RequestTarget target = RequestTarget.Of(range).AddFlag("count_only", true).Add(options.Consistency).AddRevision(options.Revision)
+        RequestTarget target = RequestTarget.Of(range).AddFlag("count_only", true).Add(options.Consistency).Add("revision", options.Revision)
             .Add("at", _history.MomentOf(options.At, options.Revision));
         ApiRequest request = ApiRequest.Read(target.ToString(), "count", options.Consistency);
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
@@ -295,7 +295,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         if (IsFailedCondition(request, response))
         {
-            return new DeleteResult { Applied = false, Revision = response.Number("RaftStore-Revision") ?? 0, CurrentModRevision = response.TaggedRevision() };
+            return new DeleteResult { Applied = false, Revision = response.RevisionOrZero, CurrentModRevision = response.TaggedRevision() };
         }
 
         DeleteResponse result = response.Read(ApiJson.Default.DeleteResponse);

@@ -14,7 +14,7 @@ public static class ApiDuration
     {
         int digits = Math.Max(0, text.IndexOfAnyExceptInRange('0', '9'));
         long unitMs = text[digits..] switch { "ms" => 1, "s" => 1000, "m" => 60_000, "h" => 3_600_000, _ => 0 };
-        bool isValid = long.TryParse(text[..digits], NumberStyles.None, CultureInfo.InvariantCulture, out long count) && unitMs > 0 && count <= MaxMs / unitMs;
+        bool isValid = Digits.TryParse(text[..digits], out long count) && unitMs > 0 && count <= MaxMs / unitMs;
         milliseconds = isValid ? count * unitMs : 0;
         return isValid;
     }

@@ -47,7 +47,7 @@ public sealed partial record Moment
     public static bool TryParse(string? text, [NotNullWhen(true)] out Moment? moment)
     {
         text ??= "";
-        if (long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long revision))
+        if (Digits.TryParse(text, out long revision))
         {
             moment = FromRevision(revision);
         }

@@ -18,7 +18,7 @@ internal static class LockNames
 
     /// <summary>Returns the prefix of a queue's keys. Slashes in the name are escaped, so that no queue contains another.</summary>
     public static string ToQueue(string prefix, string name) => ToStoreName(
-        prefix, name.Replace("%", "%25", StringComparison.Ordinal).Replace("/", "%2F", StringComparison.Ordinal), MaxQueueBytes) + "/";
+        prefix, name.Replace("%", "%25").Replace("/", "%2F"), MaxQueueBytes) + "/";
 
     public static string ToStoreName(string prefix, string name, int maxBytes = MaxNameBytes)
     {
@@ -32,7 +32,7 @@ internal static class LockNames
     public static bool IsValidText(string text, int maxBytes)
     {
         byte[] bytes = Encoding.UTF8.GetBytes(text);
-        return bytes.Length <= maxBytes && !text.Contains('\0', StringComparison.Ordinal) && Encoding.UTF8.GetString(bytes) == text
+        return bytes.Length <= maxBytes && !text.Contains('\0') && Encoding.UTF8.GetString(bytes) == text
             && !text.Split('/').Any(segment => segment is "." or "..");
     }
 }

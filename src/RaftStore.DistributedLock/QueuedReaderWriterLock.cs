@@ -3,25 +3,17 @@ using Medallion.Threading;
 namespace RaftStore.DistributedLock;
 
 /// <summary>A reader-writer lock on a queue of keys. Thread-safe.</summary>
-internal sealed class QueuedReaderWriterLock : IDistributedUpgradeableReaderWriterLock
+internal sealed class QueuedReaderWriterLock(string name, string queue, QueueClient queues) : IDistributedUpgradeableReaderWriterLock
 {
-    private readonly Acquirer<IDistributedSynchronizationHandle> _read;
-    private readonly Acquirer<IDistributedSynchronizationHandle> _write;
-    private readonly Acquirer<IDistributedLockUpgradeableHandle> _upgradeable;
+    private readonly Acquirer<IDistributedSynchronizationHandle> _read = new($"The read lock '{name}'", async (timeout, caller) =>
+        RaftStoreDistributedLockHandle.Of(await queues.TryAcquireAsync(QueueRule.Read(queue), timeout, caller).ConfigureAwait(false)));
+    private readonly Acquirer<IDistributedSynchronizationHandle> _write = new($"The write lock '{name}'", async (timeout, caller) =>
+        RaftStoreDistributedLockHandle.Of(await queues.TryAcquireAsync(QueueRule.Write(queue), timeout, caller).ConfigureAwait(false)));
+    private readonly Acquirer<IDistributedLockUpgradeableHandle> _upgradeable = new($"The upgradeable read lock '{name}'", async (timeout, caller) =>
+        await queues.TryAcquireAsync(QueueRule.UpgradeableRead(queue), timeout, caller).ConfigureAwait(false) is { } ticket
+            ? new UpgradeableHandle(name, queue, queues, ticket) : null);
 
-    public QueuedReaderWriterLock(string name, string queue, QueueClient queues)
-    {
-        Name = name;
-        _read = new($"The read lock '{name}'", async (timeout, caller) =>
-            RaftStoreDistributedLockHandle.Of(await queues.TryAcquireAsync(QueueRule.Read(queue), timeout, caller).ConfigureAwait(false)));
-        _write = new($"The write lock '{name}'", async (timeout, caller) =>
-            RaftStoreDistributedLockHandle.Of(await queues.TryAcquireAsync(QueueRule.Write(queue), timeout, caller).ConfigureAwait(false)));
-        _upgradeable = new($"The upgradeable read lock '{name}'", async (timeout, caller) =>
-            await queues.TryAcquireAsync(QueueRule.UpgradeableRead(queue), timeout, caller).ConfigureAwait(false) is { } ticket
-                ? new UpgradeableHandle(name, queue, queues, ticket) : null);
-    }
-
-    public string Name { get; }
+    public string Name { get; } = name;
 
     public IDistributedSynchronizationHandle? TryAcquireReadLock(TimeSpan timeout, CancellationToken cancellationToken) =>
         _read.TryAcquire(timeout, cancellationToken);

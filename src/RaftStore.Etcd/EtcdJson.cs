@@ -3,6 +3,8 @@ using System.Buffers.Text;
 using System.Collections;
 using System.Globalization;
 using System.Numerics;
+using System.Runtime.InteropServices;
+using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -56,7 +58,7 @@ internal static class EtcdJson
     /// <summary>Writes a message.</summary>
     public static void Write<T>(IBufferWriter<byte> target, T message)
     {
-        using Utf8JsonWriter json = new(target, new JsonWriterOptions { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+        using Utf8JsonWriter json = new(target, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
         JsonSerializer.Serialize(json, message, TypeOf<T>());
     }
 
@@ -92,7 +94,7 @@ internal static class EtcdJson
         }
         else
         {
-            target.WriteRawValue(System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
+            target.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
         }
     }
 

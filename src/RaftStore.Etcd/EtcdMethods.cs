@@ -5,85 +5,69 @@ namespace RaftStore.Etcd;
 /// <summary>The methods of etcd's API, for its servers and clients.</summary>
 internal static class EtcdMethods
 {
-    public static readonly Method<RangeRequest, RangeResponse> Range = Unary<RangeRequest, RangeResponse>("KV", "Range");
-    public static readonly Method<RangeRequest, RangeStreamResponse> RangeStream =
-        Of<RangeRequest, RangeStreamResponse>(MethodType.ServerStreaming, "KV", "RangeStream");
-    public static readonly Method<PutRequest, PutResponse> Put = Unary<PutRequest, PutResponse>("KV", "Put");
-    public static readonly Method<DeleteRangeRequest, DeleteRangeResponse> DeleteRange = Unary<DeleteRangeRequest, DeleteRangeResponse>("KV", "DeleteRange");
-    public static readonly Method<TxnRequest, TxnResponse> Txn = Unary<TxnRequest, TxnResponse>("KV", "Txn");
-    public static readonly Method<CompactionRequest, CompactionResponse> Compact = Unary<CompactionRequest, CompactionResponse>("KV", "Compact");
+    public static readonly EtcdRpc<RangeRequest, RangeResponse> Range = new("KV", "Range");
+    public static readonly EtcdRpc<RangeRequest, RangeStreamResponse> RangeStream = new("KV", "RangeStream", MethodType.ServerStreaming);
+    public static readonly EtcdRpc<PutRequest, PutResponse> Put = new("KV", "Put");
+    public static readonly EtcdRpc<DeleteRangeRequest, DeleteRangeResponse> DeleteRange = new("KV", "DeleteRange");
+    public static readonly EtcdRpc<TxnRequest, TxnResponse> Txn = new("KV", "Txn");
+    public static readonly EtcdRpc<CompactionRequest, CompactionResponse> Compact = new("KV", "Compact");
 
-    public static readonly Method<WatchRequest, WatchResponse> Watch = Of<WatchRequest, WatchResponse>(MethodType.DuplexStreaming, "Watch", "Watch");
+    public static readonly EtcdRpc<WatchRequest, WatchResponse> Watch = new("Watch", "Watch", MethodType.DuplexStreaming);
 
-    public static readonly Method<LeaseGrantRequest, LeaseGrantResponse> LeaseGrant = Unary<LeaseGrantRequest, LeaseGrantResponse>("Lease", "LeaseGrant");
-    public static readonly Method<LeaseRevokeRequest, LeaseRevokeResponse> LeaseRevoke = Unary<LeaseRevokeRequest, LeaseRevokeResponse>("Lease", "LeaseRevoke");
-    public static readonly Method<LeaseKeepAliveRequest, LeaseKeepAliveResponse> LeaseKeepAlive =
-        Of<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(MethodType.DuplexStreaming, "Lease", "LeaseKeepAlive");
-    public static readonly Method<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse> LeaseTimeToLive =
-        Unary<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>("Lease", "LeaseTimeToLive");
-    public static readonly Method<LeaseLeasesRequest, LeaseLeasesResponse> LeaseLeases = Unary<LeaseLeasesRequest, LeaseLeasesResponse>("Lease", "LeaseLeases");
+    public static readonly EtcdRpc<LeaseGrantRequest, LeaseGrantResponse> LeaseGrant = new("Lease", "LeaseGrant");
+    public static readonly EtcdRpc<LeaseRevokeRequest, LeaseRevokeResponse> LeaseRevoke = new("Lease", "LeaseRevoke");
+    public static readonly EtcdRpc<LeaseKeepAliveRequest, LeaseKeepAliveResponse> LeaseKeepAlive = new("Lease", "LeaseKeepAlive", MethodType.DuplexStreaming);
+    public static readonly EtcdRpc<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse> LeaseTimeToLive = new("Lease", "LeaseTimeToLive");
+    public static readonly EtcdRpc<LeaseLeasesRequest, LeaseLeasesResponse> LeaseLeases = new("Lease", "LeaseLeases");
 
-    public static readonly Method<MemberAddRequest, MemberAddResponse> MemberAdd = Unary<MemberAddRequest, MemberAddResponse>("Cluster", "MemberAdd");
-    public static readonly Method<MemberIdRequest, MembersResponse> MemberRemove = Unary<MemberIdRequest, MembersResponse>("Cluster", "MemberRemove");
-    public static readonly Method<MemberUpdateRequest, MembersResponse> MemberUpdate = Unary<MemberUpdateRequest, MembersResponse>("Cluster", "MemberUpdate");
-    public static readonly Method<MemberListRequest, MembersResponse> MemberList = Unary<MemberListRequest, MembersResponse>("Cluster", "MemberList");
-    public static readonly Method<MemberIdRequest, MembersResponse> MemberPromote = Unary<MemberIdRequest, MembersResponse>("Cluster", "MemberPromote");
+    public static readonly EtcdRpc<MemberAddRequest, MemberAddResponse> MemberAdd = new("Cluster", "MemberAdd");
+    public static readonly EtcdRpc<MemberIdRequest, MembersResponse> MemberRemove = new("Cluster", "MemberRemove");
+    public static readonly EtcdRpc<MemberUpdateRequest, MembersResponse> MemberUpdate = new("Cluster", "MemberUpdate");
+    public static readonly EtcdRpc<MemberListRequest, MembersResponse> MemberList = new("Cluster", "MemberList");
+    public static readonly EtcdRpc<MemberIdRequest, MembersResponse> MemberPromote = new("Cluster", "MemberPromote");
 
-    public static readonly Method<AlarmRequest, AlarmResponse> Alarm = Unary<AlarmRequest, AlarmResponse>("Maintenance", "Alarm");
-    public static readonly Method<EmptyRequest, StatusResponse> Status = Unary<EmptyRequest, StatusResponse>("Maintenance", "Status");
-    public static readonly Method<EmptyRequest, HeaderResponse> Defragment = Unary<EmptyRequest, HeaderResponse>("Maintenance", "Defragment");
-    public static readonly Method<EmptyRequest, HashResponse> Hash = Unary<EmptyRequest, HashResponse>("Maintenance", "Hash");
-    public static readonly Method<HashKvRequest, HashResponse> HashKv = Unary<HashKvRequest, HashResponse>("Maintenance", "HashKV");
-    public static readonly Method<EmptyRequest, SnapshotResponse> Snapshot =
-        Of<EmptyRequest, SnapshotResponse>(MethodType.ServerStreaming, "Maintenance", "Snapshot");
-    public static readonly Method<MoveLeaderRequest, HeaderResponse> MoveLeader = Unary<MoveLeaderRequest, HeaderResponse>("Maintenance", "MoveLeader");
-    public static readonly Method<DowngradeRequest, HeaderResponse> Downgrade = Unary<DowngradeRequest, HeaderResponse>("Maintenance", "Downgrade");
+    public static readonly EtcdRpc<AlarmRequest, AlarmResponse> Alarm = new("Maintenance", "Alarm");
+    public static readonly EtcdRpc<EmptyRequest, StatusResponse> Status = new("Maintenance", "Status");
+    public static readonly EtcdRpc<EmptyRequest, HeaderResponse> Defragment = new("Maintenance", "Defragment");
+    public static readonly EtcdRpc<EmptyRequest, HashResponse> Hash = new("Maintenance", "Hash");
+    public static readonly EtcdRpc<HashKvRequest, HashResponse> HashKv = new("Maintenance", "HashKV");
+    public static readonly EtcdRpc<EmptyRequest, SnapshotResponse> Snapshot = new("Maintenance", "Snapshot", MethodType.ServerStreaming);
+    public static readonly EtcdRpc<MoveLeaderRequest, HeaderResponse> MoveLeader = new("Maintenance", "MoveLeader");
+    public static readonly EtcdRpc<DowngradeRequest, HeaderResponse> Downgrade = new("Maintenance", "Downgrade");
 
-    public static readonly Method<LockRequest, LockResponse> Lock = Unary<LockRequest, LockResponse>("v3lockpb.Lock", "Lock");
-    public static readonly Method<UnlockRequest, HeaderResponse> Unlock = Unary<UnlockRequest, HeaderResponse>("v3lockpb.Lock", "Unlock");
+    public static readonly EtcdRpc<LockRequest, LockResponse> Lock = new("v3lockpb.Lock", "Lock");
+    public static readonly EtcdRpc<UnlockRequest, HeaderResponse> Unlock = new("v3lockpb.Lock", "Unlock");
 
-    public static readonly Method<CampaignRequest, CampaignResponse> Campaign = Unary<CampaignRequest, CampaignResponse>("v3electionpb.Election", "Campaign");
-    public static readonly Method<ProclaimRequest, HeaderResponse> Proclaim = Unary<ProclaimRequest, HeaderResponse>("v3electionpb.Election", "Proclaim");
-    public static readonly Method<LeaderRequest, LeaderResponse> Leader = Unary<LeaderRequest, LeaderResponse>("v3electionpb.Election", "Leader");
-    public static readonly Method<LeaderRequest, LeaderResponse> Observe =
-        Of<LeaderRequest, LeaderResponse>(MethodType.ServerStreaming, "v3electionpb.Election", "Observe");
-    public static readonly Method<ResignRequest, HeaderResponse> Resign = Unary<ResignRequest, HeaderResponse>("v3electionpb.Election", "Resign");
+    public static readonly EtcdRpc<CampaignRequest, CampaignResponse> Campaign = new("v3electionpb.Election", "Campaign");
+    public static readonly EtcdRpc<ProclaimRequest, HeaderResponse> Proclaim = new("v3electionpb.Election", "Proclaim");
+    public static readonly EtcdRpc<LeaderRequest, LeaderResponse> Leader = new("v3electionpb.Election", "Leader");
+    public static readonly EtcdRpc<LeaderRequest, LeaderResponse> Observe = new("v3electionpb.Election", "Observe", MethodType.ServerStreaming);
+    public static readonly EtcdRpc<ResignRequest, HeaderResponse> Resign = new("v3electionpb.Election", "Resign");
 
-    public static readonly Method<HealthCheckRequest, HealthCheckResponse> HealthCheck =
-        Unary<HealthCheckRequest, HealthCheckResponse>("grpc.health.v1.Health", "Check");
+    public static readonly EtcdRpc<HealthCheckRequest, HealthCheckResponse> HealthCheck = new("grpc.health.v1.Health", "Check");
 
-    public static readonly Method<AuthenticateRequest, AuthenticateResponse> Authenticate =
-        Unary<AuthenticateRequest, AuthenticateResponse>("Auth", "Authenticate");
-    public static readonly Method<EmptyRequest, AuthStatusResponse> AuthStatus = Unary<EmptyRequest, AuthStatusResponse>("Auth", "AuthStatus");
-    public static readonly Method<EmptyRequest, HeaderResponse> AuthEnable = Unary<EmptyRequest, HeaderResponse>("Auth", "AuthEnable");
-    public static readonly Method<EmptyRequest, HeaderResponse> AuthDisable = Unary<EmptyRequest, HeaderResponse>("Auth", "AuthDisable");
-    public static readonly Method<AuthNameRequest, HeaderResponse> UserAdd = Unary<AuthNameRequest, HeaderResponse>("Auth", "UserAdd");
-    public static readonly Method<AuthNameRequest, AuthRolesResponse> UserGet = Unary<AuthNameRequest, AuthRolesResponse>("Auth", "UserGet");
-    public static readonly Method<EmptyRequest, AuthUsersResponse> UserList = Unary<EmptyRequest, AuthUsersResponse>("Auth", "UserList");
-    public static readonly Method<AuthNameRequest, HeaderResponse> UserDelete = Unary<AuthNameRequest, HeaderResponse>("Auth", "UserDelete");
-    public static readonly Method<UserChangePasswordRequest, HeaderResponse> UserChangePassword =
-        Unary<UserChangePasswordRequest, HeaderResponse>("Auth", "UserChangePassword");
-    public static readonly Method<UserGrantRoleRequest, HeaderResponse> UserGrantRole = Unary<UserGrantRoleRequest, HeaderResponse>("Auth", "UserGrantRole");
-    public static readonly Method<UserRevokeRoleRequest, HeaderResponse> UserRevokeRole =
-        Unary<UserRevokeRoleRequest, HeaderResponse>("Auth", "UserRevokeRole");
-    public static readonly Method<AuthNameRequest, HeaderResponse> RoleAdd = Unary<AuthNameRequest, HeaderResponse>("Auth", "RoleAdd");
-    public static readonly Method<AuthRoleRequest, AuthRoleGetResponse> RoleGet = Unary<AuthRoleRequest, AuthRoleGetResponse>("Auth", "RoleGet");
-    public static readonly Method<EmptyRequest, AuthRolesResponse> RoleList = Unary<EmptyRequest, AuthRolesResponse>("Auth", "RoleList");
-    public static readonly Method<AuthRoleRequest, HeaderResponse> RoleDelete = Unary<AuthRoleRequest, HeaderResponse>("Auth", "RoleDelete");
-    public static readonly Method<RoleGrantPermissionRequest, HeaderResponse> RoleGrantPermission =
-        Unary<RoleGrantPermissionRequest, HeaderResponse>("Auth", "RoleGrantPermission");
-    public static readonly Method<AuthRoleRequest, HeaderResponse> RoleRevokePermission =
-        Unary<AuthRoleRequest, HeaderResponse>("Auth", "RoleRevokePermission");
-
-    private static Method<TRequest, TResponse> Unary<TRequest, TResponse>(string service, string name)
-        where TRequest : class, new()
-        where TResponse : class, new()
-        => Of<TRequest, TResponse>(MethodType.Unary, service, name);
-
-    /// <summary>Describes a gRPC method.</summary>
-    /// <param name="service">The service name, prefixed with its package unless the package is <c>etcdserverpb</c>.</param>
-    private static Method<TRequest, TResponse> Of<TRequest, TResponse>(MethodType type, string service, string name)
-        where TRequest : class, new()
-        where TResponse : class, new()
-        => new(type, service.Contains('.') ? service : $"etcdserverpb.{service}", name, EtcdMarshaller<TRequest>.Instance, EtcdMarshaller<TResponse>.Instance);
+    public static readonly EtcdRpc<AuthenticateRequest, AuthenticateResponse> Authenticate = new("Auth", "Authenticate");
+    public static readonly EtcdRpc<EmptyRequest, AuthStatusResponse> AuthStatus = new("Auth", "AuthStatus");
+    public static readonly EtcdRpc<EmptyRequest, HeaderResponse> AuthEnable = new("Auth", "AuthEnable");
+    public static readonly EtcdRpc<EmptyRequest, HeaderResponse> AuthDisable = new("Auth", "AuthDisable");
+    public static readonly EtcdRpc<AuthNameRequest, HeaderResponse> UserAdd = new("Auth", "UserAdd");
+    public static readonly EtcdRpc<AuthNameRequest, AuthRolesResponse> UserGet = new("Auth", "UserGet");
+    public static readonly EtcdRpc<EmptyRequest, AuthUsersResponse> UserList = new("Auth", "UserList");
+    public static readonly EtcdRpc<AuthNameRequest, HeaderResponse> UserDelete = new("Auth", "UserDelete");
+    public static readonly EtcdRpc<UserChangePasswordRequest, HeaderResponse> UserChangePassword = new("Auth", "UserChangePassword");
+    public static readonly EtcdRpc<UserGrantRoleRequest, HeaderResponse> UserGrantRole = new("Auth", "UserGrantRole");
+    public static readonly EtcdRpc<UserRevokeRoleRequest, HeaderResponse> UserRevokeRole = new("Auth", "UserRevokeRole");
+    public static readonly EtcdRpc<AuthNameRequest, HeaderResponse> RoleAdd = new("Auth", "RoleAdd");
+    public static readonly EtcdRpc<AuthRoleRequest, AuthRoleGetResponse> RoleGet = new("Auth", "RoleGet");
+    public static readonly EtcdRpc<EmptyRequest, AuthRolesResponse> RoleList = new("Auth", "RoleList");
+    public static readonly EtcdRpc<AuthRoleRequest, HeaderResponse> RoleDelete = new("Auth", "RoleDelete");
+    public static readonly EtcdRpc<RoleGrantPermissionRequest, HeaderResponse> RoleGrantPermission = new("Auth", "RoleGrantPermission");
+    public static readonly EtcdRpc<AuthRoleRequest, HeaderResponse> RoleRevokePermission = new("Auth", "RoleRevokePermission");
 }
+
+/// <summary>A method of etcd's API, with the marshallers of its messages.</summary>
+/// <param name="service">The service's name. Without a package, it is in <c>etcdserverpb</c>.</param>
+internal sealed class EtcdRpc<TRequest, TResponse>(string service, string name, MethodType type = MethodType.Unary) : Method<TRequest, TResponse>(
+    type, service.Contains('.') ? service : $"etcdserverpb.{service}", name, EtcdMarshaller<TRequest>.Instance, EtcdMarshaller<TResponse>.Instance)
+    where TRequest : class, new()
+    where TResponse : class, new();

@@ -21,14 +21,10 @@ public readonly record struct Attribution(long TimeMs, long Account)
     /// <exception cref="FormatException">A field is out of range.</exception>
     internal static Attribution Read(ReadOnlySpan<byte> source)
     {
-        Attribution read = new(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt64LittleEndian(source[sizeof(long)..]));
+        Attribution read = new(source.FieldAt(0), source.FieldAt(1));
         return read is { TimeMs: > 0 and <= MaxTimeMs, Account: >= LeaseExpiry } ? read
-            : throw new FormatException(FormattableString.Invariant($"A change has the impossible time {read.TimeMs} or author {read.Account}."));
+            : throw new FormatException($"A change has the impossible time {read.TimeMs} or author {read.Account}.");
     }
 
-    internal void Write(Span<byte> target)
-    {
-        BinaryPrimitives.WriteInt64LittleEndian(target, TimeMs);
-        BinaryPrimitives.WriteInt64LittleEndian(target[sizeof(long)..], Account);
-    }
+    internal void Write(Span<byte> target) => target.WriteFields(TimeMs, Account);
 }

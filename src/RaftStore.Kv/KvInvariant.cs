@@ -21,5 +21,5 @@ internal static class KvInvariant
 
     /// <summary>Throws for a violated invariant. The message includes the offending values.</summary>
     [DoesNotReturn]
-    internal static void Broken(FormattableString rule) => throw new KvInvariantException(FormattableString.Invariant(rule));
+    internal static void Broken(string rule) => throw new KvInvariantException(rule);
 }

@@ -190,7 +190,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     {
         if (target.Length < EncodedBytes)
         {
-            throw new ArgumentException(FormattableString.Invariant($"A result of {EncodedBytes} bytes does not fit into {target.Length}."), nameof(target));
+            throw new ArgumentException($"A result of {EncodedBytes} bytes does not fit into {target.Length}.", nameof(target));
         }
 
         target[0] = Format;
@@ -198,14 +198,11 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         target[2] = (byte)(Quota is not null ? 3 : _deferred is not null ? 2 : Previous is not null ? 1 : 0);
         target[3] = Lease is null ? (byte)0 : (byte)1;
         BinaryPrimitives.WriteInt32LittleEndian(target[4..], Parts.Count);
-        BinaryPrimitives.WriteInt64LittleEndian(target[8..], Revision);
-        BinaryPrimitives.WriteInt64LittleEndian(target[16..], Version);
-        BinaryPrimitives.WriteInt64LittleEndian(target[24..], Deleted);
+        target[8..].WriteFields(Revision, Version, Deleted);
         Span<byte> rest = target[HeaderBytes..];
         if (Lease is { } lease)
         {
-            BinaryPrimitives.WriteInt64LittleEndian(rest, lease.Id);
-            BinaryPrimitives.WriteInt64LittleEndian(rest[8..], lease.TtlMs);
+            rest.WriteFields(lease.Id, lease.TtlMs);
             rest = rest[LeaseBytes..];
         }
 
@@ -255,7 +252,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
                 return false;
             }
 
-            lease = new LeaseGrant(BinaryPrimitives.ReadInt64LittleEndian(source), BinaryPrimitives.ReadInt64LittleEndian(source[8..]));
+            lease = new LeaseGrant(source.FieldAt(0), source.FieldAt(1));
             source = source[LeaseBytes..];
         }
 
@@ -279,9 +276,9 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
         KvResult read = new(
             (KvStatus)header[1],
-            Revision: BinaryPrimitives.ReadInt64LittleEndian(header[8..]),
-            Version: BinaryPrimitives.ReadInt64LittleEndian(header[16..]),
-            Deleted: BinaryPrimitives.ReadInt64LittleEndian(header[24..]),
+            Revision: header.FieldAt(1),
+            Version: header.FieldAt(2),
+            Deleted: header.FieldAt(3),
             previous)
         {
             Lease = lease,
@@ -343,10 +340,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     {
         BinaryPrimitives.WriteInt32LittleEndian(target, item.Key.Length);
         BinaryPrimitives.WriteInt32LittleEndian(target[4..], item.Value.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(target[8..], item.CreateRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(target[16..], item.ModRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(target[24..], item.Version);
-        BinaryPrimitives.WriteInt64LittleEndian(target[32..], item.Lease);
+        target[8..].WriteFields(item.CreateRevision, item.ModRevision, item.Version, item.Lease);
         item.Key.Span.CopyTo(target[ItemHeaderBytes..]);
         item.Value.Span.CopyTo(target[(ItemHeaderBytes + item.Key.Length)..]);
     }
@@ -372,10 +366,10 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         item = new KvItem(
             keyAndValue.AsMemory(0, (int)keyBytes),
             keyAndValue.AsMemory((int)keyBytes),
-            CreateRevision: BinaryPrimitives.ReadInt64LittleEndian(source[8..]),
-            ModRevision: BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
-            Version: BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
-            Lease: BinaryPrimitives.ReadInt64LittleEndian(source[32..]));
+            CreateRevision: source.FieldAt(1),
+            ModRevision: source.FieldAt(2),
+            Version: source.FieldAt(3),
+            Lease: source.FieldAt(4));
         source = rest[keyAndValue.Length..];
         return item is { CreateRevision: > 0, ModRevision: > 0, Version: > 0 };
     }

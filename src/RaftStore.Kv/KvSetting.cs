@@ -19,22 +19,15 @@ public enum KvSettingUnit
 /// <summary>One of the cluster's settings: its name, its range, and its field in <see cref="KvLimits"/>.</summary>
 /// <remarks>Each setting's id and allowed range are part of the settings command's format. If two nodes disagreed on a setting's allowed range, they could
 /// apply the same log entry differently. Allowing more values for a setting needs a new rules version.</remarks>
-public sealed class KvSetting
+/// <param name="Id">Identifies the setting in a command. An id is never reused for another setting.</param>
+/// <param name="Name">The name that users see.</param>
+/// <param name="Unit">The unit of the setting's value.</param>
+/// <param name="Min">The smallest allowed value.</param>
+/// <param name="Max">The largest allowed value.</param>
+/// <param name="ValueIn">Reads the setting's value from the given limits.</param>
+/// <param name="Change">Returns a copy of the limits with a new value, which must be in the setting's range.</param>
+public sealed record KvSetting(int Id, string Name, KvSettingUnit Unit, long Min, long Max, Func<KvLimits, long> ValueIn, Func<KvLimits, long, KvLimits> Change)
 {
-    private readonly Func<KvLimits, long> _read;
-    private readonly Func<KvLimits, long, KvLimits> _write;
-
-    private KvSetting(int id, string name, KvSettingUnit unit, long min, long max, Func<KvLimits, long> read, Func<KvLimits, long, KvLimits> write)
-    {
-        Id = id;
-        Name = name;
-        Unit = unit;
-        Min = min;
-        Max = max;
-        _read = read;
-        _write = write;
-    }
-
     /// <summary>All settings, ordered by id.</summary>
     public static IReadOnlyList<KvSetting> All { get; } =
     [
@@ -58,21 +51,6 @@ public sealed class KvSetting
             (limits, value) => limits with { MemoryQuotaBytes = value }) { IsAutomatic = true },
     ];
 
-    /// <summary>Identifies the setting in a command. An id is never reused for another setting.</summary>
-    public int Id { get; }
-
-    /// <summary>The name that users see.</summary>
-    public string Name { get; }
-
-    /// <summary>The unit of the setting's value.</summary>
-    public KvSettingUnit Unit { get; }
-
-    /// <summary>The smallest allowed value.</summary>
-    public long Min { get; }
-
-    /// <summary>The largest allowed value.</summary>
-    public long Max { get; }
-
     /// <summary>True if the value may also be <see cref="KvLimits.None"/>.</summary>
     public bool AllowsNone { get; private init; }
 
@@ -83,27 +61,10 @@ public sealed class KvSetting
     public static KvSetting? Find(int id) => id >= 1 && id <= All.Count ? All[id - 1] : null;
 
     /// <summary>The setting with that name, or null.</summary>
-    public static KvSetting? Find(string name)
-    {
-        foreach (KvSetting setting in All)
-        {
-            if (string.Equals(setting.Name, name, StringComparison.Ordinal))
-            {
-                return setting;
-            }
-        }
-
-        return null;
-    }
+    public static KvSetting? Find(string name) => All.FirstOrDefault(setting => setting.Name == name);
 
     /// <summary>True if the setting may have that value.</summary>
     public bool Allows(long value) => (value >= Min && value <= Max) || (AllowsNone && value == KvLimits.None);
-
-    /// <summary>Reads this setting's value from the given limits.</summary>
-    public long ValueIn(KvLimits limits) => _read(limits);
-
-    /// <summary>Returns a copy of the limits with a new value for this setting. The value must be in the setting's range.</summary>
-    internal KvLimits Change(KvLimits limits, long value) => _write(limits, value);
 }
 
 /// <summary>A setting and its new value.</summary>

@@ -63,10 +63,10 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
 
         PrefixQuota quota = new(
             source.Slice(HeaderBytes, (int)length).ToArray(),
-            MaxBytes: BinaryPrimitives.ReadInt64LittleEndian(source),
-            MaxKeys: BinaryPrimitives.ReadInt64LittleEndian(source[8..]),
-            UsedBytes: BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
-            UsedKeys: BinaryPrimitives.ReadInt64LittleEndian(source[24..]));
+            MaxBytes: source.FieldAt(0),
+            MaxKeys: source.FieldAt(1),
+            UsedBytes: source.FieldAt(2),
+            UsedKeys: source.FieldAt(3));
         source = source[quota.EncodedBytes..];
         return quota.IsValid && quota.HasLimit ? quota : null;
     }
@@ -74,10 +74,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <summary>Writes <see cref="EncodedBytes"/> bytes.</summary>
     internal void Write(Span<byte> target)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(target, MaxBytes);
-        BinaryPrimitives.WriteInt64LittleEndian(target[8..], MaxKeys);
-        BinaryPrimitives.WriteInt64LittleEndian(target[16..], UsedBytes);
-        BinaryPrimitives.WriteInt64LittleEndian(target[24..], UsedKeys);
+        target.WriteFields(MaxBytes, MaxKeys, UsedBytes, UsedKeys);
         BinaryPrimitives.WriteInt32LittleEndian(target[32..], Prefix.Length);
         Prefix.Span.CopyTo(target[HeaderBytes..]);
     }

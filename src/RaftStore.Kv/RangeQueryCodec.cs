@@ -45,12 +45,7 @@ internal static class RangeQueryCodec
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), start.Length);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(8), end.Length);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(12), query.Limit);
-        ReadOnlySpan<long> numbers = [query.Revision, query.Created.Min, query.Created.Max, query.Modified.Min, query.Modified.Max];
-        for (int i = 0; i < NumberCount; i++)
-        {
-            BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(NumbersAt + (i * sizeof(long))), numbers[i]);
-        }
-
+        command.AsSpan(NumbersAt).WriteFields(query.Revision, query.Created.Min, query.Created.Max, query.Modified.Min, query.Modified.Max);
         start.CopyTo(command.AsSpan(HeaderBytes));
         end.CopyTo(command.AsSpan(HeaderBytes + start.Length));
         return command;
@@ -63,36 +58,33 @@ internal static class RangeQueryCodec
         query = default;
         if (bytes.Length < HeaderBytes || bytes[2] >> OrderShift > (byte)RangeSortOrder.Value || bytes[3] != 0)
         {
-            return FormattableString.Invariant($"a read of {bytes.Length} bytes has flags {bytes[2]} and condition {bytes[3]}");
+            return $"a read of {bytes.Length} bytes has flags {bytes[2]} and condition {bytes[3]}";
         }
 
         long startBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]);
         long endBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[8..]);
         int limit = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]);
         bool hasEnd = (bytes[2] & HasEndFlag) != 0;
+        ReadOnlySpan<byte> numbers = bytes[NumbersAt..];
         ReadOnlySpan<byte> rest = bytes[HeaderBytes..];
-        if (startBytes + endBytes != rest.Length || (!hasEnd && endBytes != 0) || limit < 0 || NumberAt(bytes, 0) < 0)
+        if (startBytes + endBytes != rest.Length || (!hasEnd && endBytes != 0) || limit < 0 || numbers.FieldAt(0) < 0)
         {
-            return FormattableString.Invariant(
-                $"a read of {limit} keys claims a start of {startBytes} and an end of {endBytes} bytes, but {rest.Length} bytes follow");
+            return $"a read of {limit} keys claims a start of {startBytes} and an end of {endBytes} bytes, but {rest.Length} bytes follow";
         }
 
         ReadOnlyMemory<byte> bounds = rest.ToArray();
         ReadOnlyMemory<byte> start = bounds[..(int)startBytes];
         query = new RangeQuery(hasEnd ? KeyRange.Between(start, bounds[(int)startBytes..]) : KeyRange.From(start))
         {
-            Revision = NumberAt(bytes, 0),
+            Revision = numbers.FieldAt(0),
             Limit = limit,
             KeysOnly = (bytes[2] & KeysOnlyFlag) != 0,
             CountOnly = (bytes[2] & CountOnlyFlag) != 0,
             Order = (RangeSortOrder)(bytes[2] >> OrderShift),
             IsDescending = (bytes[2] & DescendingFlag) != 0,
-            Created = new RevisionBounds(NumberAt(bytes, 1), NumberAt(bytes, 2)),
-            Modified = new RevisionBounds(NumberAt(bytes, 3), NumberAt(bytes, 4)),
+            Created = new RevisionBounds(numbers.FieldAt(1), numbers.FieldAt(2)),
+            Modified = new RevisionBounds(numbers.FieldAt(3), numbers.FieldAt(4)),
         };
         return null;
     }
-
-    private static long NumberAt(ReadOnlySpan<byte> bytes, int position) =>
-        BinaryPrimitives.ReadInt64LittleEndian(bytes[(NumbersAt + (position * sizeof(long)))..]);
 }

@@ -9,7 +9,7 @@ internal sealed class RangeSet
     internal RangeSet(IEnumerable<KeyRange> ranges)
     {
         List<KeyRange> parts = [];
-        foreach (KeyRange next in ranges.Where(range => !range.IsEmpty).Select(FromFirstKey).OrderBy(range => range.Start, KeyComparer.Instance))
+        foreach (KeyRange next in ranges.Where(range => !range.IsEmpty).Select(FromFirstKey).OrderBy(range => range.Start, KeyOrder.Instance))
         {
             if (parts.Count == 0 || (parts[^1].End is { } end && next.Start.Span.SequenceCompareTo(end.Span) > 0))
             {
@@ -79,12 +79,5 @@ internal sealed class RangeSet
         }
 
         return low;
-    }
-
-    private sealed class KeyComparer : IComparer<ReadOnlyMemory<byte>>
-    {
-        internal static readonly KeyComparer Instance = new();
-
-        public int Compare(ReadOnlyMemory<byte> x, ReadOnlyMemory<byte> y) => x.Span.SequenceCompareTo(y.Span);
     }
 }

@@ -29,7 +29,7 @@ public interface IPeerTransport
 /// <summary>One frame: an encoded head, followed by batches of log entries that are sent without being copied.</summary>
 /// <param name="Head">The start of the frame, with its length and checksum. The checksum covers only the head; each batch has its own checksum.</param>
 /// <param name="Batches">The batches of log entries that follow the frame's head; most frames have none.</param>
-public readonly record struct PeerFrame(ReadOnlyMemory<byte> Head, System.Collections.Immutable.ImmutableArray<EntryBatch> Batches)
+public readonly record struct PeerFrame(ReadOnlyMemory<byte> Head, ImmutableArray<EntryBatch> Batches)
 {
     /// <summary>The length of the whole frame in bytes.</summary>
     public int LengthBytes

@@ -25,7 +25,7 @@ internal readonly struct Keyspace(ByteSequence prefix)
         // Latin-1 maps each byte to one character and back. A hashed name starts with "%%", which never occurs in an escaped name.
         string escaped = name.Length > MaxNameBytes
             ? "%%" + Convert.ToHexString(SHA256.HashData(name.Span))
-            : Encoding.Latin1.GetString(name.Span).Replace("%", "%25", StringComparison.Ordinal).Replace("/", "%2F", StringComparison.Ordinal);
+            : Encoding.Latin1.GetString(name.Span).Replace("%", "%25").Replace("/", "%2F");
         return (byte[])[.. prefix.Span, .. Encoding.Latin1.GetBytes(escaped)];
     }
 

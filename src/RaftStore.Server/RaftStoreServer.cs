@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using System.Runtime.ExceptionServices;
 using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Tls;
@@ -221,7 +222,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         await ShutDownAsync();
         if (_failure is { } failure)
         {
-            System.Runtime.ExceptionServices.ExceptionDispatchInfo.Throw(failure);
+            ExceptionDispatchInfo.Throw(failure);
         }
 
         ServerLog.Stopped(_log, _node.StatusOrNull?.Term ?? 0, _node.StatusOrNull?.AppliedIndex ?? 0);

@@ -67,9 +67,9 @@ public sealed class RaftStoreServerOptions
         Set("listen", ListenUrl, nameof(ListenUrl));
         Set("peer-listen", PeerListenAddress ?? (InitialCluster is null && !Flags.ContainsKey("cluster") ? "127.0.0.1:0" : null), nameof(PeerListenAddress));
         Set("cluster", InitialCluster is null ? null : string.Join(',', InitialCluster.Select(pair => $"{pair.Key}={pair.Value}")), nameof(InitialCluster));
-        Set("max-memory", MaxMemoryBytes?.ToString(System.Globalization.CultureInfo.InvariantCulture), nameof(MaxMemoryBytes));
+        Set("max-memory", MaxMemoryBytes?.ToString(CultureInfo.InvariantCulture), nameof(MaxMemoryBytes));
         Set("zone", Zone, nameof(Zone));
-        Set("leader-priority", LeaderPriority.ToString(System.Globalization.CultureInfo.InvariantCulture), nameof(LeaderPriority));
+        Set("leader-priority", LeaderPriority.ToString(CultureInfo.InvariantCulture), nameof(LeaderPriority));
         Set("read-replica", IsReadReplica ? "true" : null, nameof(IsReadReplica));
         foreach ((string name, string value) in Flags)
         {

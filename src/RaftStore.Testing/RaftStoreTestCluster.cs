@@ -134,7 +134,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
             await root.Auth.PutUserAsync(name, password, [name], cancellationToken: cancellationToken).ConfigureAwait(false);
         }
 
-        return $"{AnonymousConnectionString};User={name};Password=\"{password.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+        return $"{AnonymousConnectionString};User={name};Password=\"{password.Replace("\"", "\"\"")}\"";
     }
 
     /// <summary>The nodes of a zone. To simulate a zone outage, kill the zone's nodes or pass them to <see cref="Partition"/>.</summary>

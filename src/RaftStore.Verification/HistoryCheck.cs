@@ -13,7 +13,7 @@ internal sealed class HistoryCheck
     private readonly CheckOptions _options;
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly ObservedRevisions _revisions;
-    private readonly Dictionary<string, KeyObservations> _keys = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, KeyObservations> _keys = [];
     private readonly List<Violation> _violations = [];
     private readonly List<string> _givenUp = [];
     private readonly RangeChecker _ranges;

@@ -34,7 +34,7 @@ internal static class CompletionCommand
 
     public static Command Create()
     {
-        var shell = new Argument<string>("SHELL") { Description = "bash, zsh or fish." };
+        var shell = new TextArgument("SHELL", "bash, zsh or fish.");
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish");
         var command = new Command(
             "completion",
@@ -42,8 +42,8 @@ internal static class CompletionCommand
         { shell };
         command.SetAction(isWrite: false, (session, _) =>
         {
-            string script = session.Parsed.GetValue(shell) switch { "bash" => Bash, "zsh" => Zsh, _ => Fish };
-            session.Io.Output.Write(System.Text.Encoding.UTF8.GetBytes(script + "\n"));
+            string script = shell.GetValue(session) switch { "bash" => Bash, "zsh" => Zsh, _ => Fish };
+            session.Io.Write(script + "\n");
             return Task.FromResult(ExitCode.Ok);
         });
         return command;
@@ -57,7 +57,7 @@ internal static class CompletionCommand
         string rest = program < 0 ? "" : typed[(program + 1)..];
         foreach (CompletionItem item in root.Parse(rest).GetCompletions(rest.Length))
         {
-            io.Output.Write(System.Text.Encoding.UTF8.GetBytes((item.InsertText ?? item.Label) + "\n"));
+            io.Write((item.InsertText ?? item.Label) + "\n");
         }
     }
 }

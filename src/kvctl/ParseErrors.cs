@@ -7,7 +7,7 @@ internal static class ParseErrors
 {
     /// <summary>Maps commands and options of other tools to kvctl's names. In a two-word key such as "user passwd", the first word is the parent command, and
     /// the synonym applies only under that command.</summary>
-    private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, string> Synonyms = new()
     {
         ["endpoint"] = "status",
         ["health"] = "status",
@@ -45,7 +45,7 @@ internal static class ParseErrors
 
     /// <summary>Hints for users who pass <c>get</c> a range option from another tool, such as <c>--prefix</c>. The <c>kvctl get</c> command reads only one
     /// key.</summary>
-    private static readonly Dictionary<string, string> RangeHints = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, string> RangeHints = new()
     {
         ["--prefix"] = "to list the keys with a prefix, use kvctl list PREFIX",
         ["--from-key"] = "to read a range, use kvctl list --start a --end z",

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -82,7 +83,7 @@ internal static partial class ConsoleLog
     public static partial void NotifyFailed(ILogger logger, string socket, string why);
 
     [LoggerMessage(1009, LogLevel.Information, "{Signal}: stopping; a second signal ends the process at once")]
-    public static partial void Signalled(ILogger logger, System.Runtime.InteropServices.PosixSignal signal);
+    public static partial void Signalled(ILogger logger, PosixSignal signal);
 
     [LoggerMessage(1020, LogLevel.Information, "Sending traces to {Collector} with the protocol {Protocol}")]
     public static partial void Tracing(ILogger logger, string collector, string protocol);

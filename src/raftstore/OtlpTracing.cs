@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
@@ -77,7 +78,7 @@ internal static class OtlpTracing
         return null;
     }
 
-    [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1859", Justification = "The caller must not load the SDK's types.")]
+    [SuppressMessage("Reliability", "CA1859", Justification = "The caller must not load the SDK's types.")]
     private static IDisposable StartSdk(string node, CollectorEndpoint collector, Func<string, string?> environment, ILogger log)
     {
         // The OpenTelemetry SDK reads the remaining OTEL_ environment variables itself.

@@ -5,10 +5,10 @@ namespace RaftStore.House.Tests;
 /// <summary>Scripts look at their arguments before they build for minutes. Here "dotnet" is a program that only fails.</summary>
 public sealed class ScriptArgumentTests : IDisposable
 {
-    private readonly DirectoryInfo _programs = Directory.CreateTempSubdirectory("raftstore-no-dotnet-");
+    private readonly TempDirectory _programs = new();
 
     public ScriptArgumentTests()
-        => File.CreateSymbolicLink(Path.Combine(_programs.FullName, "dotnet"), "/bin/false");
+        => File.CreateSymbolicLink(_programs.PathOf("dotnet"), "/bin/false");
 
     [Theory]
     [InlineData("bench.sh", "--nosuch")]
@@ -56,7 +56,7 @@ public sealed class ScriptArgumentTests : IDisposable
         Assert.True(code == 0 && said.Length > 0, $"{code}: {said}");
     }
 
-    public void Dispose() => _programs.Delete(recursive: true);
+    public void Dispose() => _programs.Dispose();
 
     private async Task<(int Code, string Said)> RunAsync(string script, params string[] arguments)
     {

@@ -93,7 +93,7 @@ internal sealed class AccountClient : IDisposable
     }
 
     public async Task<string> LoginAsync(string user, string password = Password) =>
-        (await JsonAsync(HttpMethod.Post, "/v1/auth/login", new { user, password })).GetProperty("token").GetString()!;
+        (await JsonAsync(HttpMethod.Post, "/v1/auth/login", new { user, password })).Text("token")!;
 
     public Task PutRoleAsync(string name, IEnumerable<string> prefixes) => JsonAsync(HttpMethod.Put, $"/v1/auth/roles/{name}", RoleFor(prefixes));
 

@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
-using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests;
 
@@ -14,8 +13,8 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
     {
         string[] lines = Lines();
 
-        Assert.All(ProblemType.All, type => Assert.Contains(lines, line => line.StartsWith($"| {type.Status} | `{type.Name}` |")));
-        Assert.Equal(ProblemType.All.Count,
+        Assert.All(ProblemAssert.Types, type => Assert.Contains(lines, line => line.StartsWith($"| {type.Status} | `{type.Name}` |")));
+        Assert.Equal(ProblemAssert.Types.Count,
             lines.Count(line => line.Length > 5 && line.StartsWith("| ") && char.IsAsciiDigit(line[2])
             && line[5..].StartsWith(" | `")));
     }

@@ -75,6 +75,11 @@ internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false, 
         return await call.ResponseStream.ReadAllAsync().ToListAsync();
     }
 
+    /// <summary>Grants a lease, and returns its id.</summary>
+    public async Task<long> GrantAsync(long ttlSeconds) => (await CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = ttlSeconds })).Id;
+
+    public Task<RangeResponse> GetAsync(string key) => CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes(key) });
+
     /// <summary>Writes a key.</summary>
     /// <returns>The revision.</returns>
     public async Task<long> PutAsync(string key, string value, long lease = 0) =>
@@ -86,11 +91,19 @@ internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false, 
         RangeRequest request = new() { Key = Bytes(prefix), RangeEnd = Bytes(prefix[..^1] + (char)(prefix[^1] + 1)) };
         return CallAsync(EtcdMethods.Range, with?.Invoke(request) ?? request);
     }
+}
 
-    /// <summary>The next message of a stream.</summary>
-    public static async Task<TResponse> NextAsync<TRequest, TResponse>(AsyncDuplexStreamingCall<TRequest, TResponse> call)
+/// <summary>Steps on the streams that <see cref="EtcdCaller.Open"/> returns.</summary>
+internal static class EtcdStreams
+{
+    /// <summary>Reads the next response. The stream must not end first.</summary>
+    public static async Task<TResponse> NextAsync<TRequest, TResponse>(this AsyncDuplexStreamingCall<TRequest, TResponse> call)
     {
         Assert.True(await call.ResponseStream.MoveNext(CancellationToken.None));
         return call.ResponseStream.Current;
     }
+
+    /// <summary>Asks for a watch, without waiting for the response.</summary>
+    public static Task CreateAsync(this AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call, WatchCreateRequest watch) =>
+        call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = watch });
 }

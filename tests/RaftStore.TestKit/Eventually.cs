@@ -34,6 +34,10 @@ public static class Eventually
     public static Task HoldsAsync(string what, Func<bool> condition, Func<string>? details = null, TimeSpan? deadline = null) =>
         HoldsAsync(what, () => Task.FromResult(condition()), details, deadline);
 
+    /// <summary>Waits until a program has printed a phrase.</summary>
+    public static Task PrintsAsync(this Processes.IRunningProgram program, string phrase) =>
+        HoldsAsync($"the program prints '{phrase}'", () => program.Output.Contains(phrase), () => program.Output);
+
     /// <summary>Blocks until a condition on this process's own state holds.</summary>
     public static void True(Func<bool> condition, string expectation)
         => Assert.True(SpinWait.SpinUntil(condition, Deadline), $"Not within {Deadline.TotalSeconds} s: {expectation}");

@@ -25,7 +25,7 @@ public sealed class Fuzzer
     private readonly IReadOnlyList<byte[]> _samples;
     private readonly List<byte[]> _corpus = [];
     private readonly SortedDictionary<string, int> _paths = new(StringComparer.Ordinal);
-    private readonly HashSet<string> _pathsOfSamples = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _pathsOfSamples = [];
     private readonly Func<byte[], string> _decode;
     private readonly StoredCorpus _stored;
 
@@ -74,7 +74,8 @@ public sealed class Fuzzer
 
     /// <summary>Runs, and fails at the first input that the decoder cannot handle.</summary>
     /// <returns>How often the decoder reached each path.</returns>
-    public IReadOnlyDictionary<string, int> Run()
+    /// <param name="minPaths">How many different results the inputs must reach. With fewer, the decoder's first check has refused nearly all.</param>
+    public IReadOnlyDictionary<string, int> Run(int minPaths = 1)
     {
         // The first pass is a warm-up, because one-time allocations are not an input's fault.
         foreach (byte[] sample in _samples)
@@ -108,6 +109,7 @@ public sealed class Fuzzer
         }
 
         _stored.Save();
+        Assert.True(_paths.Count >= minPaths, string.Join('\n', _paths));
         return _paths;
     }
 

@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace RaftStore.Benchmarks.Support;
 
 /// <summary>Bytes that are the same in every run.</summary>
@@ -13,5 +15,5 @@ internal static class Payloads
 
     /// <summary>A 24-byte key for a number, spread over the key space so that consecutive keys are not neighbours in the tree.</summary>
     public static byte[] Key(int number)
-        => System.Text.Encoding.ASCII.GetBytes($"key/{unchecked((uint)number * 2_654_435_761u):x8}/{number:d11}");
+        => Encoding.ASCII.GetBytes($"key/{unchecked((uint)number * 2_654_435_761u):x8}/{number:d11}");
 }

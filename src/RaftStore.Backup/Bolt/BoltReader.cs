@@ -94,14 +94,13 @@ internal sealed class BoltReader
 
     private static long LengthAt(ReadOnlySpan<byte> bytes, int at) => BinaryPrimitives.ReadUInt32LittleEndian(bytes[at..]);
 
-    private DataDirectoryException Damaged(long at, FormattableString what) =>
-        new(_path, at, $"the snapshot is damaged: {FormattableString.Invariant(what)}");
+    private DataDirectoryException Damaged(long at, string what) => new(_path, at, $"the snapshot is damaged: {what}");
 
     private void Read(long at, Span<byte> target)
     {
         if (_file.Read(at, target) < target.Length)
         {
-            throw Damaged(_file.LengthBytes, $"it ends here, within a page");
+            throw Damaged(_file.LengthBytes, "it ends here, within a page");
         }
     }
 
@@ -111,7 +110,7 @@ internal sealed class BoltReader
         Read(pageAt + HeaderBytes, meta);
         return LengthAt(meta, 0) == EmbeddedSnapshot.DatabaseMagic && LengthAt(meta, 4) == BoltFormat.Version
             && BinaryPrimitives.ReadUInt64LittleEndian(meta.AsSpan(ChecksumAt)) == ChecksumOf(meta)
-            ? meta : throw Damaged(pageAt + HeaderBytes, $"a meta page has a wrong magic number, version or checksum");
+            ? meta : throw Damaged(pageAt + HeaderBytes, "a meta page has a wrong magic number, version or checksum");
     }
 
     /// <param name="fromAt">The offset of the reference to the page.</param>
@@ -134,7 +133,7 @@ internal sealed class BoltReader
         _pagesLeft -= pages;
         if (_pagesLeft < 0)
         {
-            throw Damaged(fromAt, $"its tree uses a page twice");
+            throw Damaged(fromAt, "its tree uses a page twice");
         }
 
         int length = (int)pages * _pageBytes;
@@ -175,7 +174,7 @@ internal sealed class BoltReader
             (long keyAt, long keyBytes, long valueBytes) = (element + LengthAt(node, element + 4), LengthAt(node, element + 8), LengthAt(node, element + 12));
             if (LengthAt(node, element) != (holdsBuckets ? 1 : 0) || keyBytes == 0 || keyAt < tableBytes || keyAt + keyBytes + valueBytes > end)
             {
-                throw Damaged(at + element, $"an element has a wrong kind, position or length");
+                throw Damaged(at + element, "an element has a wrong kind, position or length");
             }
 
             (end, _valueAt) = (keyAt, at + keyAt + keyBytes);
@@ -187,7 +186,7 @@ internal sealed class BoltReader
     {
         if (_lastKeyBytes > 0 && key.SequenceCompareTo(_lastKey.AsSpan(0, _lastKeyBytes)) >= 0)
         {
-            throw Damaged(at, $"its keys are not in order");
+            throw Damaged(at, "its keys are not in order");
         }
 
         (_lastKey, _lastKeyBytes) = (_lastKey.Length < key.Length ? new byte[key.Length] : _lastKey, key.Length);

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
 using RaftStore.Backup.Bolt;
+using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Export;
 using RaftStore.Kv.Tables;
@@ -18,8 +19,6 @@ public static class EtcdAuthBuckets
 {
     /// <summary>A warning names at most so many users or roles, so that it fits into a log line.</summary>
     private const int MaxNames = 100;
-
-    private static readonly Comparer<byte[]> ByteOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
 
     /// <summary>Says what an etcd that is restored from these users and roles will lack, and what to do about it.</summary>
     /// <returns>One warning for each kind of loss; none if etcd gets everything.</returns>
@@ -47,10 +46,10 @@ public static class EtcdAuthBuckets
         bolt.Add("authEnabled"u8, [auth.IsEnabled ? (byte)1 : (byte)0]);
         BinaryPrimitives.WriteInt64BigEndian(bolt.Add("authRevision"u8, sizeof(long)), Math.Max(1, auth.Revision));
         bolt.EndBucket("auth");
-        foreach (AuthRole role in auth.Roles.OrderBy(role => Utf8(role.Name), ByteOrder))
+        foreach (AuthRole role in auth.Roles.OrderBy(role => Utf8(role.Name), KeyOrder.Instance))
         {
             ArrayBufferWriter<byte> record = new ArrayBufferWriter<byte>().With(1, Utf8(role.Name));
-            foreach (EtcdPermission granted in role.Permissions.Select(EtcdPermission.Of).OfType<EtcdPermission>().OrderBy(one => one.Key.ToArray(), ByteOrder))
+            foreach (EtcdPermission granted in role.Permissions.Select(EtcdPermission.Of).OfType<EtcdPermission>().OrderBy(one => one.Key, KeyOrder.Instance))
             {
                 record.With(2, new ArrayBufferWriter<byte>().With(1, granted.Type).With(2, granted.Key.Span).With(3, granted.RangeEnd.Span).WrittenSpan);
             }
@@ -60,11 +59,11 @@ public static class EtcdAuthBuckets
         }
 
         bolt.EndBucket("authRoles");
-        foreach (AuthAccount user in auth.Accounts.Where(account => !account.IsToken).OrderBy(user => Utf8(user.Name), ByteOrder))
+        foreach (AuthAccount user in auth.Accounts.Where(account => !account.IsToken).OrderBy(user => Utf8(user.Name), KeyOrder.Instance))
         {
             // No password matches an empty hash, but root can set one. etcd finds the role root by a binary search.
             ArrayBufferWriter<byte> record = new ArrayBufferWriter<byte>().With(1, Utf8(user.Name)).With(2, Utf8(user.HasBcryptHash ? user.Secret : ""));
-            foreach (byte[] role in user.Roles.Distinct().Select(Utf8).Order(ByteOrder))
+            foreach (byte[] role in user.Roles.Distinct().Select(Utf8).Order(KeyOrder.Instance))
             {
                 record.With(3, role);
             }
@@ -93,7 +92,7 @@ public static class EtcdAuthBuckets
         });
         Warn(warnings, "permissions with an empty range or an unknown type were left out of the roles", narrowed, "They allowed nothing in etcd");
         Warn(warnings, "RaftStore cannot check the passwords of", state.Auth.Accounts.Where(user => user.Secret == AuthAccount.LockedSecret),
-            FormattableString.Invariant($"The file has no bcrypt hash of cost {Bcrypt.MaxCost} or less for them. Set them again with kvctl user password"));
+            $"The file has no bcrypt hash of cost {Bcrypt.MaxCost} or less for them. Set them again with kvctl user password");
         if (state.Auth.IsEnabled && !state.Auth.Accounts.Any(user => user.HasBcryptHash && user.Roles.Contains(AuthRole.Root)))
         {
             warnings.Add("no user with the role root can log in with a password. Start the node with --tls-client-ca, and use a certificate in root's name");
@@ -167,7 +166,7 @@ public static class EtcdAuthBuckets
         string[] names = [.. records.Select(record => $"'{record.Name}'").Order(StringComparer.Ordinal)];
         if (names.Length > 0)
         {
-            string more = names.Length > MaxNames ? FormattableString.Invariant($" and {names.Length - MaxNames} more") : "";
+            string more = names.Length > MaxNames ? $" and {names.Length - MaxNames} more" : "";
             warnings.Add($"{problem} {string.Join(", ", names.Take(MaxNames))}{more}. {advice}");
         }
     }

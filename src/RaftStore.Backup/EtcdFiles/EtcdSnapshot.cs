@@ -105,12 +105,12 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
 
             if (keys.Orphans > 0)
             {
-                warnings.Add(FormattableString.Invariant($"keys whose lease is missing from the file: {keys.Orphans}. As in etcd, they will not expire"));
+                warnings.Add($"keys whose lease is missing from the file: {keys.Orphans}. As in etcd, they will not expire");
             }
 
             if (annex is null && keys.LargestValueBytes > KvLimits.Default.MaxValueBytes)
             {
-                warnings.Add(FormattableString.Invariant($"a value has {keys.LargestValueBytes} bytes. To write it again, raise the setting valueBytesMax"));
+                warnings.Add($"a value has {keys.LargestValueBytes} bytes. To write it again, raise the setting valueBytesMax");
             }
 
             (KvStore? store, KvSnapshotInfo facts) = state.Complete(keys.Revision);
@@ -139,7 +139,7 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
     private sealed class KeyBucket(StateImporter state)
     {
         /// <summary>Deleted keys, a character for each byte. There are at most as many as the file has tombstones.</summary>
-        private readonly HashSet<string> _deleted = new(StringComparer.Ordinal);
+        private readonly HashSet<string> _deleted = [];
         private readonly ArrayBufferWriter<byte> _keyAndValue = new();
 
         /// <summary>The store's revision: that of the newest record, or of the compaction, which may have removed that record.</summary>

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Security.Cryptography;
+using System.Text;
 using RaftStore.Backup.Bolt;
 using RaftStore.Kv;
 using RaftStore.Kv.Export;
@@ -148,7 +149,7 @@ public static class EtcdSnapshotWriter
         byte[] key = "\0revision"u8.ToArray();
         for (long taken = 0; reader.TryGet(key, reader.View.Revision, maxValueBytes: 0, out _, out _, out _); taken++)
         {
-            key = System.Text.Encoding.ASCII.GetBytes(FormattableString.Invariant($"\0revision{taken}"));
+            key = Encoding.ASCII.GetBytes(FormattableString.Invariant($"\0revision{taken}"));
         }
 
         bolt.Add([.. RevisionKey(new byte[RevisionKeyBytes], reader.View.Revision, position: 0), (byte)'t'], Protobuf.SizeOfBytes(key.Length)).Write(1, key);

@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization.Metadata;
-
 namespace RaftStore.Client;
 
 /// <summary>Manages users, roles and tokens. Thread-safe. Except for <see cref="IsEnabledAsync"/> and <see cref="LogInAsync"/>, all calls need the permission
@@ -14,7 +12,7 @@ public sealed class AuthClient
 
     /// <summary>Whether authentication is enabled.</summary>
     public async Task<bool> IsEnabledAsync(CancellationToken cancellationToken = default) =>
-        (await ReadAsync("", ApiJson.Default.AuthStatus, cancellationToken).ConfigureAwait(false)).Enabled;
+        (await _runner.RunAsync(ApiRequest.Get(Target), ApiJson.Default.AuthStatus, cancellationToken).ConfigureAwait(false)).Enabled;
 
     /// <summary>Enables or disables authentication. Enabling authentication requires a user with the role <c>root</c>.</summary>
     public Task SwitchAsync(bool isOn, CancellationToken cancellationToken = default) =>
@@ -28,14 +26,13 @@ public sealed class AuthClient
 
         // A login is safe to retry. While the client is being disposed of, it may need to log in to release its locks.
         call = call with { IsAnonymous = true, IsRepeatable = true, IsCleanup = true };
-        ApiResponse response = await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false);
-        NewTokenResponse login = response.Read(ApiJson.Default.NewTokenResponse);
+        NewTokenResponse login = await _runner.RunAsync(call, ApiJson.Default.NewTokenResponse, cancellationToken).ConfigureAwait(false);
         return new TokenInfo(user, Roles: [], login.Expires, login.Token);
     }
 
     /// <summary>Lists the users.</summary>
     public async Task<IReadOnlyList<UserInfo>> ListUsersAsync(CancellationToken cancellationToken = default) =>
-        (await ReadAsync("/users", ApiJson.Default.UserList, cancellationToken).ConfigureAwait(false)).Users;
+        (await _runner.RunAsync(ApiRequest.Get(Target + "/users"), ApiJson.Default.UserList, cancellationToken).ConfigureAwait(false)).Users;
 
     /// <summary>Creates a user, or changes one.</summary>
     /// <param name="password">Null to keep the current password. A user without a password must authenticate with a client certificate issued to the user's
@@ -56,7 +53,7 @@ public sealed class AuthClient
 
     /// <summary>Lists the roles.</summary>
     public async Task<IReadOnlyList<RoleInfo>> ListRolesAsync(CancellationToken cancellationToken = default) =>
-        (await ReadAsync("/roles", ApiJson.Default.RoleList, cancellationToken).ConfigureAwait(false)).Roles;
+        (await _runner.RunAsync(ApiRequest.Get(Target + "/roles"), ApiJson.Default.RoleList, cancellationToken).ConfigureAwait(false)).Roles;
 
     /// <summary>Creates a role, or replaces its permissions.</summary>
     public Task PutRoleAsync(RoleInfo role, CancellationToken cancellationToken = default)
@@ -72,7 +69,7 @@ public sealed class AuthClient
 
     /// <summary>Lists the machine tokens, without their secrets.</summary>
     public async Task<IReadOnlyList<TokenInfo>> ListTokensAsync(CancellationToken cancellationToken = default) =>
-        (await ReadAsync("/tokens", ApiJson.Default.TokenList, cancellationToken).ConfigureAwait(false)).Tokens;
+        (await _runner.RunAsync(ApiRequest.Get(Target + "/tokens"), ApiJson.Default.TokenList, cancellationToken).ConfigureAwait(false)).Tokens;
 
     /// <summary>Creates a token for a machine.</summary>
     /// <param name="ttl">The token's time to live; null if it never expires.</param>
@@ -81,7 +78,7 @@ public sealed class AuthClient
     {
         CreateTokenRequest body = new(name, roles, ttl is { } lifetime ? ApiDuration.Format(lifetime) : null);
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, Target + "/tokens").WithJson(body, ApiJson.Default.CreateTokenRequest);
-        NewTokenResponse created = (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.NewTokenResponse);
+        NewTokenResponse created = await _runner.RunAsync(call, ApiJson.Default.NewTokenResponse, cancellationToken).ConfigureAwait(false);
         return new TokenInfo(name, roles, created.Expires, created.Token);
     }
 
@@ -91,9 +88,6 @@ public sealed class AuthClient
 
     private static ApiRequest Change(HttpMethod method, string kind, string name) =>
         ApiRequest.Write(method, $"{Target}/{kind}/{Uri.EscapeDataString(name)}") with { IsRepeatable = true };
-
-    private async Task<T> ReadAsync<T>(string path, JsonTypeInfo<T> type, CancellationToken cancellationToken) =>
-        (await _runner.RunAsync(ApiRequest.Get(Target + path), cancellationToken).ConfigureAwait(false)).Read(type);
 
     private async Task WriteAsync(ApiRequest call, CancellationToken cancellationToken) =>
         (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).EnsureSuccess();

@@ -21,7 +21,7 @@ public sealed class ClusterSettings
     /// <summary>Converts the values to JSON. A value that has only digits becomes a number; any other value becomes a string.</summary>
     internal static Dictionary<string, JsonElement> ToJson(IReadOnlyDictionary<string, string> changes) => changes.ToDictionary(
         change => change.Key,
-        change => long.TryParse(change.Value, NumberStyles.None, CultureInfo.InvariantCulture, out long number)
+        change => Digits.TryParse(change.Value, out long number)
             ? JsonSerializer.SerializeToElement(number, ApiJson.Default.Int64)
             : JsonSerializer.SerializeToElement(change.Value, ApiJson.Default.String));
 }

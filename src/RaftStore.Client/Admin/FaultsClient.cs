@@ -35,8 +35,8 @@ public sealed class FaultsClient
         SendAsync(new ApiRequest { Method = HttpMethod.Delete, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
 
     // Fault requests are idempotent, so they are sent as reads, which can always be retried.
-    private async Task<NodeFaults> SendAsync(ApiRequest call, CancellationToken cancellationToken) =>
-        (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.NodeFaults);
+    private Task<NodeFaults> SendAsync(ApiRequest call, CancellationToken cancellationToken) =>
+        _runner.RunAsync(call, ApiJson.Default.NodeFaults, cancellationToken);
 }
 
 /// <summary>A change of one node's faults. Faults that are not specified remain unchanged.</summary>

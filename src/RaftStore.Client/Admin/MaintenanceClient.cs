@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization.Metadata;
-
 namespace RaftStore.Client;
 
 /// <summary>Reads the cluster's status, and manages its settings, quotas, history and snapshots. Thread-safe.</summary>
@@ -13,19 +11,19 @@ public sealed class MaintenanceClient
 
     /// <summary>Gets the status of one node. The request is never sent to another endpoint.</summary>
     public Task<NodeStatus> StatusAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
-        SendAsync(ApiRequest.Get("/v1/status") with { OnlyEndpoint = endpoint }, ApiJson.Default.NodeStatus, cancellationToken);
+        _runner.RunAsync(ApiRequest.Get("/v1/status") with { OnlyEndpoint = endpoint }, ApiJson.Default.NodeStatus, cancellationToken);
 
     /// <summary>Gets the members and the leader. The request goes to the leader first, because only the leader knows the members' health.</summary>
     /// <param name="endpoint">The node to query; null if any node may respond.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<ClusterStatus> ClusterAsync(Uri? endpoint = null, CancellationToken cancellationToken = default) =>
-        SendAsync(ApiRequest.Get("/v1/cluster") with { OnlyEndpoint = endpoint }, ApiJson.Default.ClusterStatus, cancellationToken);
+        _runner.RunAsync(ApiRequest.Get("/v1/cluster") with { OnlyEndpoint = endpoint }, ApiJson.Default.ClusterStatus, cancellationToken);
 
     /// <summary>Gets the state of the automatic backups. The request goes to the leader first, because the leader writes the backups.</summary>
     /// <param name="endpoint">The node to query; null if any node may respond.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<BackupStatus> BackupsAsync(Uri? endpoint = null, CancellationToken cancellationToken = default) =>
-        SendAsync(ApiRequest.Get("/v1/backups") with { OnlyEndpoint = endpoint }, ApiJson.Default.BackupStatus, cancellationToken);
+        _runner.RunAsync(ApiRequest.Get("/v1/backups") with { OnlyEndpoint = endpoint }, ApiJson.Default.BackupStatus, cancellationToken);
 
     /// <summary>Drops the history before a revision. Current values are kept.</summary>
     /// <returns>The store's revision.</returns>
@@ -34,7 +32,7 @@ public sealed class MaintenanceClient
     {
         ArgumentOutOfRangeException.ThrowIfNegative(revision);
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/compact").WithJson(new(revision), ApiJson.Default.CompactRequest);
-        return (await SendAsync(call with { UsesSession = true }, ApiJson.Default.CompactResponse, cancellationToken).ConfigureAwait(false)).Revision;
+        return (await _runner.RunAsync(call with { UsesSession = true }, ApiJson.Default.CompactResponse, cancellationToken).ConfigureAwait(false)).Revision;
     }
 
     /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this method before migrating clients to RaftStore. A
@@ -47,7 +45,7 @@ public sealed class MaintenanceClient
     {
         ArgumentOutOfRangeException.ThrowIfNegative(aboveRevision);
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/revision/bump").WithJson(new(aboveRevision), ApiJson.Default.BumpRevisionRequest);
-        return (await SendAsync(call, ApiJson.Default.CompactResponse, cancellationToken).ConfigureAwait(false)).Revision;
+        return (await _runner.RunAsync(call, ApiJson.Default.CompactResponse, cancellationToken).ConfigureAwait(false)).Revision;
     }
 
     /// <summary>Writes a snapshot of the whole store, as of one revision, to a stream. <see cref="RaftStoreClientOptions.Timeout"/> limits the wait for the
@@ -84,7 +82,7 @@ public sealed class MaintenanceClient
     /// <summary>Lists the quotas of prefixes with their usage. A caller without the <c>settings</c> or <c>metrics</c> permission sees a quota only if the
     /// caller may read or write the entire prefix.</summary>
     public Task<PrefixQuotaList> QuotasAsync(ReadConsistency consistency = ReadConsistency.Linearizable, CancellationToken cancellationToken = default) =>
-        SendAsync(Read("/v1/quotas", consistency), ApiJson.Default.PrefixQuotaList, cancellationToken);
+        _runner.RunAsync(Read("/v1/quotas", consistency), ApiJson.Default.PrefixQuotaList, cancellationToken);
 
     /// <summary>Sets the quota of a prefix, and replaces both of its limits. A write that would exceed a limit then fails with
     /// <see cref="RaftStoreErrorCode.QuotaReached"/> and the type <see cref="ErrorTypes.PrefixQuotaReached"/>.</summary>
@@ -96,7 +94,7 @@ public sealed class MaintenanceClient
     /// <exception cref="RaftStoreException">Status 400: neither limit was given, or the prefix is too long. Status 409: the cluster has too many
     /// quotas.</exception>
     public Task<PrefixQuotaInfo> SetQuotaAsync(ByteSequence prefix, long? maxBytes, long? maxKeys = null, CancellationToken cancellationToken = default) =>
-        SendAsync(
+        _runner.RunAsync(
             WriteQuota(HttpMethod.Put, prefix).WithJson(new(maxBytes, maxKeys), ApiJson.Default.SetQuotaRequest), ApiJson.Default.PrefixQuotaInfo,
             cancellationToken);
 
@@ -104,14 +102,11 @@ public sealed class MaintenanceClient
     /// <returns>The deleted quota.</returns>
     /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.NotFound"/>: the prefix has no quota.</exception>
     public Task<PrefixQuotaInfo> DeleteQuotaAsync(ByteSequence prefix, CancellationToken cancellationToken = default) =>
-        SendAsync(WriteQuota(HttpMethod.Delete, prefix), ApiJson.Default.PrefixQuotaInfo, cancellationToken);
+        _runner.RunAsync(WriteQuota(HttpMethod.Delete, prefix), ApiJson.Default.PrefixQuotaInfo, cancellationToken);
 
     private static ApiRequest WriteQuota(HttpMethod method, ByteSequence prefix) =>
-        ApiRequest.Write(method, RequestTarget.OfQuota(prefix.Span).ToString()) with { UsesSession = true };
+        ApiRequest.Write(method, new RequestTarget("/v1/quotas").AddBytes("prefix", prefix.Span).ToString()) with { UsesSession = true };
 
     private static ApiRequest Read(string path, ReadConsistency consistency) =>
-        ApiRequest.Get(consistency == ReadConsistency.Stale ? path + "?consistency=stale" : path, consistency: consistency);
-
-    private async Task<T> SendAsync<T>(ApiRequest call, JsonTypeInfo<T> type, CancellationToken cancellationToken) =>
-        (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(type);
+        ApiRequest.Get(new RequestTarget(path).Add(consistency).ToString(), consistency: consistency);
 }

@@ -72,7 +72,7 @@ public sealed class MembersClient
     public async Task<RepairProgress> RepairAsync(string member, bool trustState = false, CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, $"{Target(member)}/repair" + (trustState ? "?trust=true" : ""));
-        return (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.RepairProgress);
+        return await _runner.RunAsync(call, ApiJson.Default.RepairProgress, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Transfers leadership to another voter.</summary>
@@ -88,11 +88,10 @@ public sealed class MembersClient
     /// <summary>Finalizes a rolling upgrade: raises the rules version to the newest that the members support. After finalization, older builds can no longer
     /// run in the cluster. Repeating the call changes nothing.</summary>
     /// <exception cref="RaftStoreException">Status 409: a member is down or not upgraded.</exception>
-    public async Task<FinalizeUpgradeResponse> FinalizeUpgradeAsync(CancellationToken cancellationToken = default)
+    public Task<FinalizeUpgradeResponse> FinalizeUpgradeAsync(CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/cluster/finalize").WithJson(new(), ApiJson.Default.FinalizeUpgradeRequest);
-        ApiResponse response = await _runner.RunAsync(call with { IsRepeatable = true }, cancellationToken).ConfigureAwait(false);
-        return response.Read(ApiJson.Default.FinalizeUpgradeResponse);
+        return _runner.RunAsync(call with { IsRepeatable = true }, ApiJson.Default.FinalizeUpgradeResponse, cancellationToken);
     }
 
     private static string Forced(bool force) => force ? "?force=true" : "";
@@ -102,6 +101,6 @@ public sealed class MembersClient
     private Task<MemberChangeResponse> AddAsync(string target, AddMemberRequest body, CancellationToken cancellationToken)
         => ChangeAsync(ApiRequest.Write(HttpMethod.Post, target).WithJson(body, ApiJson.Default.AddMemberRequest), cancellationToken);
 
-    private async Task<MemberChangeResponse> ChangeAsync(ApiRequest call, CancellationToken cancellationToken)
-        => (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.MemberChangeResponse);
+    private Task<MemberChangeResponse> ChangeAsync(ApiRequest call, CancellationToken cancellationToken)
+        => _runner.RunAsync(call, ApiJson.Default.MemberChangeResponse, cancellationToken);
 }

@@ -14,19 +14,29 @@ internal static partial class ConnectionString
         "Timeout", "AttemptTimeout", "ConnectTimeout", "Zone", "PasswordFile", "TokenFile",
     ];
 
+    /// <summary>The options that take their text as it is, both in a connection string and in a host's configuration.</summary>
+    public static readonly Dictionary<string, Action<RaftStoreClientOptions, string>> TextSetters = new()
+    {
+        ["User"] = (options, text) => options.User = text,
+        ["Password"] = (options, text) => options.Password = text,
+        ["Token"] = (options, text) => options.Token = text,
+        ["PasswordFile"] = (options, text) => options.PasswordFile = text,
+        ["TokenFile"] = (options, text) => options.TokenFile = text,
+        ["CaFile"] = (options, text) => options.CaFile = text,
+        ["CertificateFile"] = (options, text) => options.CertificateFile = text,
+        ["KeyFile"] = (options, text) => options.KeyFile = text,
+        ["ClusterId"] = (options, text) => options.ClusterId = text,
+        ["Zone"] = (options, text) => options.Zone = text,
+    };
+
     public static void Apply(string text, RaftStoreClientOptions options)
     {
         Dictionary<string, string> parts = string.IsNullOrWhiteSpace(text) ? throw Invalid("is empty. Use http://HOST:PORT,http://HOST:PORT") : Split(text);
-        options.User = parts.GetValueOrDefault("User") ?? options.User;
-        options.Password = parts.GetValueOrDefault("Password") ?? options.Password;
-        options.Token = parts.GetValueOrDefault("Token") ?? options.Token;
-        options.PasswordFile = parts.GetValueOrDefault("PasswordFile") ?? options.PasswordFile;
-        options.TokenFile = parts.GetValueOrDefault("TokenFile") ?? options.TokenFile;
-        options.CaFile = parts.GetValueOrDefault("CaFile") ?? options.CaFile;
-        options.CertificateFile = parts.GetValueOrDefault("CertificateFile") ?? options.CertificateFile;
-        options.KeyFile = parts.GetValueOrDefault("KeyFile") ?? options.KeyFile;
-        options.ClusterId = parts.GetValueOrDefault("ClusterId") ?? options.ClusterId;
-        options.Zone = parts.GetValueOrDefault("Zone") ?? options.Zone;
+        foreach ((string name, string value) in parts)
+        {
+            TextSetters.GetValueOrDefault(name)?.Invoke(options, value);
+        }
+
         options.DiscoverMembers = Flag("DiscoverMembers") ?? options.DiscoverMembers;
         options.ExactlyOnce = Flag("ExactlyOnce") ?? options.ExactlyOnce;
         options.UseHttp2 = Flag("UseHttp2") ?? options.UseHttp2;
@@ -92,7 +102,7 @@ internal static partial class ConnectionString
     private static Uri ParseEndpoint(string text, string scheme)
     {
         bool hasPort = text.LastIndexOf(':') > text.LastIndexOf(']');
-        string url = text.Contains("://", StringComparison.Ordinal) ? text : hasPort ? $"{scheme}://{text}" : $"{scheme}://{text}:{DefaultPort}";
+        string url = text.Contains("://") ? text : hasPort ? $"{scheme}://{text}" : $"{scheme}://{text}:{DefaultPort}";
         return Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) && RaftStoreClientOptions.IsEndpoint(endpoint)
             ? endpoint : throw Invalid($"has {Show(text)} in Endpoints. Use http://HOST:PORT or https://HOST:PORT, and separate other options with semicolons");
     }

@@ -10,7 +10,7 @@ public sealed record Fence(string Lock, long Token)
     public static Fence? Parse(string text)
     {
         int equals = text.LastIndexOf('=');
-        return equals > 0 && long.TryParse(text.AsSpan(equals + 1), NumberStyles.None, CultureInfo.InvariantCulture, out long token) && token > 0
+        return equals > 0 && Digits.TryParse(text.AsSpan(equals + 1), out long token) && token > 0
             ? new Fence(Uri.UnescapeDataString(text[..equals]), token) : null;
     }
 

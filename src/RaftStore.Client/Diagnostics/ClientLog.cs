@@ -38,7 +38,7 @@ internal static partial class ClientLog
     [LoggerMessage(11, LogLevel.Warning, "No member of RaftStore is in zone {Zone}, so reads go to other zones. Compare the option Zone with kvctl status.")]
     public static partial void UnknownZone(ILogger log, string zone);
 
-    [LoggerMessage(20, LogLevel.Warning, "RaftStore cluster {Previous} was restored as {Cluster}, which this client now uses. Recent writes may be lost.")]
+    [LoggerMessage(12, LogLevel.Warning, "RaftStore cluster {Previous} was restored as {Cluster}, which this client now uses. Recent writes may be lost.")]
     public static partial void Restored(ILogger log, string? previous, string? cluster);
 
     [LoggerMessage(20, LogLevel.Information, "The RaftStore client has reloaded {Source}.")]

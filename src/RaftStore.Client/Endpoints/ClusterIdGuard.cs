@@ -130,7 +130,7 @@ internal sealed class ClusterIdGuard(
     /// a running client would.</summary>
     private bool TryFollowRestore(IEnumerable<ApiResponse> responses)
     {
-        ApiResponse[] oldestFirst = [.. responses.OrderBy(ClusterIdentity.RevisionOf)];
+        ApiResponse[] oldestFirst = [.. responses.OrderBy(response => response.RevisionOrZero)];
         string? source = oldestFirst[0].ClusterId;
         if (!context.Cluster.MayFollow || !oldestFirst.All(
             response => response.ClusterId == source ? !response.HasLeader : ClusterIdentity.AreRelated(response.ClusterId, source)))

@@ -30,9 +30,6 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
         }
     }
 
-    /// <summary>The revision of the responding node; 0 if the node has none yet.</summary>
-    public static long RevisionOf(ApiResponse response) => response.Number("RaftStore-Revision") ?? 0;
-
     /// <summary>Whether both clusters go back to the same original cluster, through any number of restores.</summary>
     public static bool AreRelated(string? left, string? right) =>
         left is { Length: IdDigits } && right is { Length: IdDigits } && string.CompareOrdinal(left, 0, right, 0, InheritedDigits) == 0;
@@ -44,7 +41,7 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
     /// <returns>False if the response comes from another cluster.</returns>
     public bool Observe(ApiResponse response)
     {
-        (string? id, long revision) = (response.ClusterId, RevisionOf(response));
+        (string? id, long revision) = (response.ClusterId, response.RevisionOrZero);
         if (revision > Volatile.Read(ref _revision))
         {
             lock (_replaced)
@@ -68,7 +65,7 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
                     "That cluster was not restored from this client's cluster. Check the endpoints, restore a backup, or restart the application to use it",
                 _ when !MayFollow => "One of them was restored from a backup, but the option ClusterId pins this client. Change or remove the option",
                 var id when _replaced.Contains(id!) => "A restore has replaced that cluster. Stop its nodes",
-                _ when RevisionOf(response) <= _revision => string.Create(CultureInfo.InvariantCulture,
+                _ when response.RevisionOrZero <= _revision => string.Create(CultureInfo.InvariantCulture,
                     $"That cluster is not past revision {_revision}, which this client has seen. Stop its nodes, or restore with a higher --bump-revision"),
                 _ => null,
             };
@@ -81,7 +78,7 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
         lock (_replaced)
         {
             _replaced.Add(_id!);
-            (_id, _revision) = (response.ClusterId, RevisionOf(response));
+            (_id, _revision) = (response.ClusterId, response.RevisionOrZero);
         }
     }
 }

@@ -95,7 +95,7 @@ internal sealed class RestoreFollower(ClientContext context, HttpTransport trans
 
     /// <returns>A response of the newest restored cluster that serves; null if there is none, or if the client's own cluster serves.</returns>
     private ApiResponse? FindSuccessor(ApiResponse[] responses) => responses.Any(response => context.Cluster.Observe(response) && response.HasLeader)
-        ? null : responses.Where(response => response.HasLeader && context.Cluster.WhyNotFollow(response) is null).MaxBy(ClusterIdentity.RevisionOf);
+        ? null : responses.Where(response => response.HasLeader && context.Cluster.WhyNotFollow(response) is null).MaxBy(response => response.RevisionOrZero);
 
     private void Switch(ApiResponse successor, NodeEndpoint[] nodes, AttemptResult[] results)
     {

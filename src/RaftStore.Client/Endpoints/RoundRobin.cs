@@ -7,17 +7,15 @@ internal sealed class RoundRobin(int count, int first)
 {
     private readonly bool[] _asked = new bool[count];
     private int _next = first;
-    private int _left = count;
 
     /// <summary>Whether every endpoint was tried in this round.</summary>
-    public bool IsOver => _left == 0;
+    public bool IsOver => !_asked.Contains(false);
 
     /// <summary>Returns the next endpoint to try. Do not call this method once every endpoint has been tried.</summary>
     public int Take(int hinted)
     {
         int chosen = hinted >= 0 && !_asked[hinted] ? hinted : NextUnasked();
         _asked[chosen] = true;
-        _left--;
         _next = (chosen + 1) % _asked.Length;
         return chosen;
     }

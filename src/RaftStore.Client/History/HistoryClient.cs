@@ -89,7 +89,7 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
         RevertRequest body = new(revision.ToString(CultureInfo.InvariantCulture), options?.UnchangedSince);
         ApiResponse response = await runner.RunAsync(request.WithJson(body, ApiJson.Default.RevertRequest), cancellationToken).ConfigureAwait(false);
         return response.Code == RaftStoreErrorCode.ConditionFailed
-            ? new RevertResult { Applied = false, Revision = response.Number("RaftStore-Revision") ?? 0, To = revision } : ToResult(response, isApplied: true);
+            ? new RevertResult { Applied = false, Revision = response.RevisionOrZero, To = revision } : ToResult(response, isApplied: true);
     }
 
     /// <summary>The moment of a read's options, with an age turned into a time; null for none.</summary>

@@ -10,18 +10,9 @@ internal static class ClientConfigurationReader
     private const string Path = "RaftStore:Client";
     private const string ConnectionStringKey = "ConnectionString";
 
-    private static readonly Dictionary<string, Action<RaftStoreClientOptions, string>> OptionSetters = new(StringComparer.OrdinalIgnoreCase)
+    private static readonly Dictionary<string, Action<RaftStoreClientOptions, string>> OptionSetters = new(
+        ConnectionString.TextSetters, StringComparer.OrdinalIgnoreCase)
     {
-        ["User"] = (options, text) => options.User = text,
-        ["Password"] = (options, text) => options.Password = text,
-        ["Token"] = (options, text) => options.Token = text,
-        ["PasswordFile"] = (options, text) => options.PasswordFile = text,
-        ["TokenFile"] = (options, text) => options.TokenFile = text,
-        ["CaFile"] = (options, text) => options.CaFile = text,
-        ["CertificateFile"] = (options, text) => options.CertificateFile = text,
-        ["KeyFile"] = (options, text) => options.KeyFile = text,
-        ["ClusterId"] = (options, text) => options.ClusterId = text,
-        ["Zone"] = (options, text) => options.Zone = text,
         ["DiscoverMembers"] = (options, text) => options.DiscoverMembers = Flag(text),
         ["ExactlyOnce"] = (options, text) => options.ExactlyOnce = Flag(text),
         ["UseHttp2"] = (options, text) => options.UseHttp2 = Flag(text),

@@ -78,19 +78,7 @@ internal static class KeyEncoding
             return Encoding.ASCII.GetString(bytes);
         }
 
-        var text = new StringBuilder(checked(bytes.Length * 3));
-        foreach (byte b in bytes)
-        {
-            if (Unreserved.Contains(b))
-            {
-                text.Append((char)b);
-            }
-            else
-            {
-                text.Append('%').Append("0123456789ABCDEF"[b >> 4]).Append("0123456789ABCDEF"[b & 15]);
-            }
-        }
-
-        return text.ToString();
+        // Only valid UTF-8 gets here, so decoding loses nothing.
+        return Uri.EscapeDataString(Encoding.UTF8.GetString(bytes)).Replace("%2F", "/");
     }
 }

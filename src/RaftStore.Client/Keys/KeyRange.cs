@@ -63,18 +63,5 @@ public readonly record struct KeyRange
             _ => operation with { Start = Start.Memory, End = End.Memory },
         };
 
-    internal void AppendTo(RequestTarget target)
-    {
-        if (!Start.IsEmpty)
-        {
-            target.AddBytes(_kind == RangeKind.Prefix ? "prefix" : "start", Start.Span);
-        }
-
-        if (!End.IsEmpty && _kind != RangeKind.Prefix)
-        {
-            target.AddBytes("end", End.Span);
-        }
-    }
-
     private static byte[] Successor(ByteSequence key) => [.. key.Span, 0];
 }

@@ -95,7 +95,7 @@ internal static class ListStream
             .Add(new ReadOptions { Consistency = options.Consistency, Revision = revision, MinRevision = count == 0 ? 0 : revision!.Value });
         if (options.Limit - count is { } left and <= ListOptions.MaxPageSize)
         {
-            target.Add("limit", left.ToString(CultureInfo.InvariantCulture));
+            target.Add("limit", left);
         }
 
         return ApiRequest.Read(target.ToString(), "list", options.Consistency) with { Accept = "application/x-ndjson", Stream = StreamKind.List };

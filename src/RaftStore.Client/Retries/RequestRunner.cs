@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
@@ -112,13 +113,18 @@ internal sealed class RequestRunner : IAsyncDisposable
     public Task PauseAsync(CancellationToken caller) =>
         DelayAsync(new ClientCall(ApiRequest.Get(""), TimeSpan.MaxValue, caller), _credentials.AwaitsRenewal ? RefusalDelay : _context.Options.RetryDelay);
 
+    /// <summary>Runs a request, and parses the JSON of a successful response.</summary>
+    /// <exception cref="RaftStoreException">The request failed or was refused, or its response is malformed.</exception>
+    public async Task<T> RunAsync<T>(ApiRequest request, JsonTypeInfo<T> type, CancellationToken caller) =>
+        (await RunAsync(request, caller).ConfigureAwait(false)).Read(type);
+
     /// <summary>Retries until a node gives a final response: a success, or a refusal that a retry would not change.</summary>
     /// <exception cref="RaftStoreException">There was no final response in time, or the outcome of a write is unknown.</exception>
     /// <exception cref="RaftStoreCanceledException">The <paramref name="caller"/> token was cancelled.</exception>
     /// <exception cref="RaftStoreDisposedException">The client was disposed of.</exception>
     public ValueTask<ApiResponse> RunAsync(ApiRequest request, CancellationToken caller) => RunAsync(request, TimeSpan.MaxValue, caller);
 
-    /// <summary>Runs a request like the other overload, but with a timeout that may be shorter than <see cref="RaftStoreClientOptions.Timeout"/>.</summary>
+    /// <summary>Runs a request like the overload above, but with a timeout that may be shorter than <see cref="RaftStoreClientOptions.Timeout"/>.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<ApiResponse> RunAsync(ApiRequest request, TimeSpan timeout, CancellationToken caller)
     {

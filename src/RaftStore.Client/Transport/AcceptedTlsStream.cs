@@ -8,7 +8,7 @@ namespace RaftStore.Client;
 /// the certificate (RFC 8446, section 2). A refusal then looks like a connection that closes before its first byte.</summary>
 /// <remarks>An HTTP/2 server responds to the client's preface (RFC 9113, section 3.4). The write of the preface waits for that response, so no request is sent
 /// on a refused connection, and a write is known not to be applied. A node that is starting holds the response back, so the wait has a timeout.</remarks>
-internal sealed class AcceptedTlsStream : Stream
+internal sealed class AcceptedTlsStream : SequentialStream
 {
     private readonly SslStream _inner;
     private readonly bool _isHttp2;
@@ -21,23 +21,12 @@ internal sealed class AcceptedTlsStream : Stream
     private volatile bool _isAccepted;
 
     private AcceptedTlsStream(SslStream inner, bool isHttp2, TimeSpan prefaceTimeout, X509Certificate2? certificate)
+        : base(FileAccess.ReadWrite)
     {
-        (_inner, _isHttp2, _prefaceTimeout) = (inner, isHttp2, prefaceTimeout);
+        _inner = inner;
+        _isHttp2 = isHttp2;
+        _prefaceTimeout = prefaceTimeout;
         _verdict = ReadVerdictAsync(certificate);
-    }
-
-    public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => true;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
     }
 
     /// <summary>Wraps each TLS connection of a handler.</summary>
@@ -55,14 +44,6 @@ internal sealed class AcceptedTlsStream : Stream
     public override Task FlushAsync(CancellationToken cancellationToken) => _inner.FlushAsync(cancellationToken);
 
     public override void Flush() => _inner.Flush();
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

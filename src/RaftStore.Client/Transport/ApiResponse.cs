@@ -34,6 +34,9 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// <summary>The store's revision at the time of the response.</summary>
     public long Revision => Required("RaftStore-Revision");
 
+    /// <summary>Like <see cref="Revision"/>, but 0 if the response has no revision.</summary>
+    public long RevisionOrZero => Number("RaftStore-Revision") ?? 0;
+
     /// <summary>The error; null if the request succeeded.</summary>
     public RaftStoreErrorCode? Code => IsSuccess ? null : ErrorCodes.Of(Status, Problem.Type);
 
@@ -90,7 +93,7 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// <summary>The key's modification revision, parsed from the <c>ETag</c> header; null if there is no strong ETag.</summary>
     public long? TaggedRevision() =>
         Header("ETag") is { Length: > 2 } tag && tag[0] == '"' && tag[^1] == '"'
-        && long.TryParse(tag.AsSpan(1, tag.Length - 2), NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
+        && Digits.TryParse(tag.AsSpan(1, tag.Length - 2), out long revision)
             ? revision
             : null;
 

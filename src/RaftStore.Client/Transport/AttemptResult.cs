@@ -70,7 +70,7 @@ internal readonly struct AttemptResult
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError;
 
     /// <summary>Whether a result of <see cref="Describe"/> blames the certificate of either side.</summary>
-    public static bool IsAboutCertificate(string? description) => description?.Contains("certificate", StringComparison.Ordinal) == true;
+    public static bool IsAboutCertificate(string? description) => description?.Contains("certificate") == true;
 
     /// <remarks>Only the messages say why a handshake failed. The names of the chain's errors in them are never translated.</remarks>
     private static string? TlsErrorOf(Exception? error) => error switch
@@ -83,9 +83,9 @@ internal readonly struct AttemptResult
         _ => "does not speak TLS; try http:// instead of https://",
     };
 
-    private static string FaultIn(string message) => message.Contains("NameMismatch", StringComparison.Ordinal) ? "it is for another host name"
-        : message.Contains("NotTimeValid", StringComparison.Ordinal) ? "it has expired or is not valid yet"
-        : message.Contains("PartialChain", StringComparison.Ordinal) || message.Contains("UntrustedRoot", StringComparison.Ordinal) ? "its CA is unknown"
+    private static string FaultIn(string message) => message.Contains("NameMismatch") ? "it is for another host name"
+        : message.Contains("NotTimeValid") ? "it has expired or is not valid yet"
+        : message.Contains("PartialChain") || message.Contains("UntrustedRoot") ? "its CA is unknown"
         : "it is invalid";
 
     private static T? Find<T>(Exception? error)

@@ -115,7 +115,7 @@ internal sealed class HttpTransport : IDisposable
 
     private static long? LengthOf(HttpResponseMessage message) =>
         message.Content.Headers.NonValidated.TryGetValues("Content-Length", out HeaderStringValues text)
-        && long.TryParse(text.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out long length) ? length : null;
+        && Digits.TryParse(text.ToString(), out long length) ? length : null;
 
     private static long CheckLength(long length, int limit) => length <= limit ? length : throw new InvalidDataException("sent more than MaxResponseBytes");
 

@@ -1,28 +1,18 @@
 namespace RaftStore.Client;
 
 /// <summary>Builds a request target: a path, then parameters.</summary>
-internal sealed class RequestTarget
+internal sealed class RequestTarget(string path)
 {
-    private string _text;
-
-    public RequestTarget(string path) => _text = path;
+    private string _text = path;
 
     /// <summary>The request target for one key.</summary>
     public static RequestTarget Of(ReadOnlySpan<byte> key) => new(KeyEncoding.Target(key));
 
     /// <summary>The request target for a range of keys.</summary>
-    public static RequestTarget Of(KeyRange range)
-    {
-        var target = new RequestTarget("/v1/kv");
-        range.AppendTo(target);
-        return target;
-    }
+    public static RequestTarget Of(KeyRange range) => new RequestTarget("/v1/kv").AddRange(range);
 
     /// <summary>The request target for a range at an endpoint that also accepts <c>key</c>.</summary>
     public static RequestTarget Of(string path, KeyRange range) => new RequestTarget(path).AddKeys(range);
-
-    /// <summary>The request target for a prefix's quota.</summary>
-    public static RequestTarget OfQuota(ReadOnlySpan<byte> prefix) => new RequestTarget("/v1/quotas").AddBytes("prefix", prefix);
 
     /// <summary>The request target for a watch.</summary>
     public static RequestTarget OfWatch(KeyRange range, WatchOptions options) => new RequestTarget("/v1/watch")
@@ -31,14 +21,20 @@ internal sealed class RequestTarget
         .AddFilter(options.Only)
         .AddKeys(range);
 
-    private RequestTarget AddKeys(KeyRange range)
+    private RequestTarget AddKeys(KeyRange range) => range.IsOneKey ? AddBytes("key", range.Start.Span) : AddRange(range);
+
+    private RequestTarget AddRange(KeyRange range)
     {
-        if (range.IsOneKey)
+        if (!range.Start.IsEmpty)
         {
-            return AddBytes("key", range.Start.Span);
+            AddBytes(range.IsPrefix ? "prefix" : "start", range.Start.Span);
         }
 
-        range.AppendTo(this);
+        if (!range.End.IsEmpty && !range.IsPrefix)
+        {
+            AddBytes("end", range.End.Span);
+        }
+
         return this;
     }
 
@@ -51,8 +47,8 @@ internal sealed class RequestTarget
         return this;
     }
 
-    /// <summary>Adds a number.</summary>
-    public RequestTarget Add(string name, int value) => Add(name, value.ToString(CultureInfo.InvariantCulture));
+    /// <summary>Adds a number, unless it is null.</summary>
+    public RequestTarget Add(string name, long? value) => value is { } number ? Add(name, number.ToString(CultureInfo.InvariantCulture)) : this;
 
     /// <summary>Adds a moment, unless it is null.</summary>
     public RequestTarget Add(string name, Moment? moment) => moment is null ? this : Add(name, moment.ToString());
@@ -74,7 +70,7 @@ internal sealed class RequestTarget
         AddFlag("prev", options.WithPrevious);
         if (options.Lease is { } lease and not 0)
         {
-            Add("lease", lease.ToString(CultureInfo.InvariantCulture));
+            Add("lease", lease);
         }
 
         return options.Ttl is { } ttl ? Add("ttl", ApiDuration.Format(ttl)) : this;
@@ -87,17 +83,14 @@ internal sealed class RequestTarget
     /// <summary>Adds the read's consistency parameters, omitting defaults.</summary>
     public RequestTarget Add(ReadOptions options)
     {
-        Add(options.Consistency).AddRevision(options.Revision);
+        Add(options.Consistency).Add("revision", options.Revision);
         if (options.MinRevision > 0)
         {
-            Add("min_revision", options.MinRevision.ToString(CultureInfo.InvariantCulture));
+            Add("min_revision", options.MinRevision);
         }
 
         return options.MaxStaleness is { } age ? Add("max_staleness", ApiDuration.Format(age)) : this;
     }
-
-    /// <summary>Adds the <c>revision</c> parameter if the read asks for a specific revision.</summary>
-    public RequestTarget AddRevision(long? revision) => revision is { } past ? Add("revision", past.ToString(CultureInfo.InvariantCulture)) : this;
 
     public override string ToString() => _text;
 }

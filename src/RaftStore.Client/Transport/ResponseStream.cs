@@ -2,26 +2,12 @@ namespace RaftStore.Client;
 
 /// <summary>The body of a streamed response. A read fails if the node sends nothing for <see cref="IdleTimeout"/>, or if the request is cancelled. The time
 /// between reads does not count, so the caller may be slow.</summary>
-internal sealed class ResponseStream(ClientContext context, CallAttempt attempt, HttpResponseMessage message, Stream body) : Stream
+internal sealed class ResponseStream(ClientContext context, CallAttempt attempt, HttpResponseMessage message, Stream body) : SequentialStream(FileAccess.Read)
 {
     public TimeSpan IdleTimeout { get; set; } = context.Options.Timeout;
 
     /// <summary>Whether the client ended the stream.</summary>
     public bool IsCancelled => attempt.IsCancellationRequested;
-
-    public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     /// <summary>Reads from the body. <paramref name="cancellationToken"/> is ignored, because the caller's token already cancels the whole attempt.</summary>
     /// <exception cref="IOException">The stream is broken or cancelled.</exception>
@@ -41,21 +27,6 @@ internal sealed class ResponseStream(ClientContext context, CallAttempt attempt,
             attempt.Limit = TimeSpan.MaxValue;
         }
     }
-
-    public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
-        ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
-
-    public override void Flush()
-    {
-    }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

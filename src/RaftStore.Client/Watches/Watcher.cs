@@ -110,7 +110,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
                 if (head.ClusterId is { } id && id != (_cluster ??= id))
                 {
                     using ResponseStream? unread = head.Stream;
-                    throw Missed(ClusterIdentity.RevisionOf(head) + 1, "the cluster was restored from a backup");
+                    throw Missed(head.RevisionOrZero + 1, "the cluster was restored from a backup");
                 }
 
                 return head.Stream is null ? throw head.ToException() : head;

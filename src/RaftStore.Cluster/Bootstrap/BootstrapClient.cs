@@ -11,21 +11,28 @@ namespace RaftStore.Cluster.Bootstrap;
 /// exchanges statuses with all other initial members, periodically and after every change. Once the cluster is formed, this class stops opening connections.
 /// Incoming bootstrap requests still get responses, so that a restarted peer learns that the bootstrap is complete. A peer that has lost its disk is told
 /// not to rejoin.</summary>
-internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
+/// <remarks>The client serves incoming requests immediately, but opens no connections until <see cref="Start"/>.</remarks>
+/// <param name="self">This node; it may have no id yet.</param>
+/// <param name="initialMembers">The initial members. For a cluster that is already formed, pass its members instead.</param>
+/// <param name="identity">The identity on disk.</param>
+/// <param name="writeIdentity">Makes an identity durable.</param>
+/// <param name="addressesOf">Addresses to try for an initial member, the most likely first; at least one. Called before every attempt.</param>
+internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMembers, NodeIdentity? identity, Action<NodeIdentity> writeIdentity,
+    Func<Member, IReadOnlyList<string>> addressesOf, BootstrapEnvironment environment) : IBootstrapHandler, IDisposable
 {
     /// <summary>How often to exchange statuses with each initial member while no status changes, in milliseconds.</summary>
     private const int IntervalMs = 250;
 
     /// <summary>The shortest time between two progress lines in the log, in milliseconds.</summary>
-    private const long ProgressMs = 1000;
+    private const int ProgressMs = 1000;
 
     private readonly Lock _gate = new();
-    private readonly BootstrapProtocol _protocol;
-    private readonly Action<NodeIdentity> _writeIdentity;
-    private readonly Func<Member, IReadOnlyList<string>> _addressesOf;
-    private readonly PeerLimits _limits;
-    private readonly BootstrapEnvironment _environment;
-    private readonly ILogger _log;
+
+    // The first hexadecimal digit of an id is never 0. If the cluster id began with a zero, etcdctl and kvctl would print it differently.
+    private readonly BootstrapProtocol _protocol = new(self.Name, initialMembers, identity, () => environment.NextRandom() | (1UL << 60));
+    private readonly PeerLimits _limits = environment.Peers.Limits;
+    private readonly ILogger _log = environment.Peers.Log;
+    private readonly LogThrottle _progress = new(ProgressMs);
     private readonly LogThrottle _unknownSenders = new(intervalMs: 10_000);
     private readonly HashSet<IBootstrapConnection> _dialled = [];
 
@@ -34,35 +41,10 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 
     // Guarded by _gate.
     private Action<BootstrapStep>? _onCompleted;
-    private bool _isOver;
+    private bool _isOver = identity is { State: BootstrapPhase.Formed };
     private bool _isStopped;
     private string _detail = "";
     private string _loggedDetail = "";
-    private long _loggedMs = long.MinValue;
-
-    /// <summary>Creates the client. The client serves incoming requests immediately, but opens no connections until <see cref="Start"/>.</summary>
-    /// <param name="self">This node; it may have no id yet.</param>
-    /// <param name="initialMembers">The initial members. For a cluster that is already formed, pass its members instead.</param>
-    /// <param name="identity">The identity on disk.</param>
-    /// <param name="writeIdentity">Makes an identity durable.</param>
-    /// <param name="addressesOf">Addresses to try for an initial member, the most likely first; at least one. Called before every attempt.</param>
-    public BootstrapClient(PeerIdentity self, Configuration initialMembers, NodeIdentity? identity, Action<NodeIdentity> writeIdentity,
-        Func<Member, IReadOnlyList<string>> addressesOf, BootstrapEnvironment environment)
-    {
-        Self = self;
-
-        // The first hexadecimal digit of an id is never 0. If the cluster id began with a zero, etcdctl and kvctl would print it differently.
-        _protocol = new BootstrapProtocol(self.Name, initialMembers, identity, () => environment.NextRandom() | (1UL << 60));
-        _writeIdentity = writeIdentity;
-        _addressesOf = addressesOf;
-        _environment = environment;
-        _limits = environment.Peers.Limits;
-        _log = environment.Peers.Log;
-        _isOver = identity is { State: BootstrapPhase.Formed };
-    }
-
-    /// <summary>The identity that this node presents to other nodes during the bootstrap.</summary>
-    public PeerIdentity Self { get; }
 
     /// <summary>What this node is waiting for, in one sentence. Any thread may read this property.</summary>
     public string Detail
@@ -102,9 +84,9 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
             Drive();
             foreach (Member other in _protocol.Others)
             {
-                AsyncResetEvent changed = new(_environment.Time);
+                AsyncResetEvent changed = new(environment.Time);
                 _changes.Add(changed);
-                _environment.Start(() => DialAsync(other, changed));
+                environment.Start(() => DialAsync(other, changed));
             }
         }
     }
@@ -115,7 +97,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         BootstrapStatus status = BootstrapCodec.DecodeFrom(sender, message);
         lock (_gate)
         {
-            if (_isOver && !status.IsFormed && status.Cluster == ClusterId.None && _unknownSenders.TryPass(_environment.NowMs, out _))
+            if (_isOver && !status.IsFormed && status.Cluster == ClusterId.None && _unknownSenders.TryPass(environment.NowMs, out _))
             {
                 BootstrapLog.EmptyInitialMember(_log, status.From);
             }
@@ -151,7 +133,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     /// <summary>The caller must hold <see cref="_gate"/>.</summary>
     private void Take(BootstrapStatus status)
     {
-        if (_protocol.Receive(status, _environment.NowMs))
+        if (_protocol.Receive(status, environment.NowMs))
         {
             Drive();
             WakeDiallers();
@@ -184,13 +166,13 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         catch (Exception e)
         {
             _isOver = true;
-            _environment.Fail(e);
+            environment.Fail(e);
         }
     }
 
     private void Write(NodeIdentity identity)
     {
-        _writeIdentity(identity);
+        writeIdentity(identity);
         BootstrapLog.IdentityWritten(_log, identity.Cluster, identity.Name, identity.Node, identity.State);
     }
 
@@ -202,26 +184,24 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
             return;
         }
 
-        long nowMs = _environment.NowMs;
+        long nowMs = environment.NowMs;
         _detail = _protocol.Describe(nowMs);
-        bool mayLog = _loggedMs == long.MinValue || nowMs - _loggedMs >= ProgressMs;
-        if (mayLog && !string.Equals(_detail, _loggedDetail, StringComparison.Ordinal))
+        if (_detail != _loggedDetail && _progress.TryPass(nowMs, out _))
         {
-            _loggedMs = nowMs;
             _loggedDetail = _detail;
-            BootstrapLog.Waiting(_log, Self.Name, _detail);
+            BootstrapLog.Waiting(_log, self.Name, _detail);
         }
     }
 
     private async Task DialAsync(Member other, AsyncResetEvent changed)
     {
-        Backoff delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, _environment.NextFraction);
+        Backoff delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, environment.NextFraction);
         for (int attempt = 0; ; attempt++)
         {
             string error;
             try
             {
-                IReadOnlyList<string> addresses = _addressesOf(other);
+                IReadOnlyList<string> addresses = addressesOf(other);
                 await ExchangeUntilCompletedAsync(other, addresses[attempt % addresses.Count], delay, changed);
                 return;
             }
@@ -248,7 +228,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 
     private async Task ExchangeUntilCompletedAsync(Member other, string address, Backoff delay, AsyncResetEvent changed)
     {
-        using IBootstrapConnection connection = await _environment.Network.ConnectAsync(other, address, _limits.ConnectTimeoutMs);
+        using IBootstrapConnection connection = await environment.Network.ConnectAsync(other, address, _limits.ConnectTimeoutMs);
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isStopped, this);
@@ -257,7 +237,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 
         try
         {
-            HandshakeRequest request = HandshakeRules.CreateBootstrapRequest(Self, other.Name);
+            HandshakeRequest request = HandshakeRules.CreateBootstrapRequest(self, other.Name);
             byte[]? response = await connection.AskAsync(ProtobufMessages.Encode(request), HandshakeFrames.MaxRequestBytes, _limits.HandshakeTimeoutMs);
             HandshakeRules.CheckResponse(HandshakeFrames.ParseResponse(response), request);
             delay.Reset();

@@ -141,7 +141,7 @@ internal sealed class Bootstrapper : IDisposable
         return
         [
             .. _settings.InitialMembers
-                .Where(initialMember => string.Equals(initialMember.Name, member.Name, StringComparison.Ordinal))
+                .Where(initialMember => initialMember.Name == member.Name)
                 .Select(initialMember => initialMember.PeerAddress)
                 .Prepend(member.PeerAddress)
                 .Concat(discovery?.Book.Find(member.Name) ?? [])

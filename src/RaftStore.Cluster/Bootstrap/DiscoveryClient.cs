@@ -139,7 +139,7 @@ internal sealed class DiscoveryClient(DiscoveryTarget target, PeerIdentity self,
         try
         {
             string[] listed = await environment.Network.ResolveAsync(target);
-            string[] shown = [.. listed.Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal).Take(PeerDiscovery.MaxProbed)];
+            string[] shown = [.. listed.Distinct().Order(StringComparer.Ordinal).Take(PeerDiscovery.MaxProbed)];
             return (shown, shown.Length == 0 ? $"DNS has no address for {target.Name}" : "");
         }
         catch (SocketException e)
@@ -150,7 +150,7 @@ internal sealed class DiscoveryClient(DiscoveryTarget target, PeerIdentity self,
 
     private void Note(string detail)
     {
-        if (!string.Equals(detail, _detail, StringComparison.Ordinal))
+        if (detail != _detail)
         {
             _detail = detail;
             DiscoveryLog.Discovering(environment.Peers.Log, self.Name, target.ToString(), detail);

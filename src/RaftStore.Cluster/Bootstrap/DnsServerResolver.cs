@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Queries one DNS server for the A and AAAA records of a name. Service registries such as Consul run their own DNS server (port 8600), which the
 /// system resolver does not use.</summary>
-internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
+internal sealed class DnsServerResolver(IPEndPoint server)
 {
     private readonly LookupClient _client = new(new LookupClientOptions(server)
     {
@@ -21,7 +21,8 @@ internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
         ExtendedDnsBufferSize = 1232,
     });
 
-    /// <inheritdoc/>
+    /// <summary>Returns all addresses of the name. If the server does not respond, the call blocks for a few seconds at most.</summary>
+    /// <exception cref="SocketException">The name has no address, or the server did not respond.</exception>
     public IReadOnlyList<IPAddress> Resolve(string name)
     {
         IDnsQueryResponse a = Ask(name, QueryType.A);

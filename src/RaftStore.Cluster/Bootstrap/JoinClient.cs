@@ -93,7 +93,7 @@ internal sealed class JoinClient(ServerSettings settings, ulong instance, Func<I
     private void Note(string error)
     {
         string detail = $"waiting to join the cluster ({error})";
-        if (!string.Equals(detail, _detail, StringComparison.Ordinal))
+        if (detail != _detail)
         {
             _detail = detail;
             BootstrapLog.Joining(log, detail);

@@ -13,14 +13,18 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
     /// <summary>The longest HTTP response accepted: enough for a configuration with a thousand members.</summary>
     private const int MaxResponseBytes = 4 << 20;
 
-    private IHostResolver? _resolver;
+    private DnsServerResolver? _resolver;
 
     /// <inheritdoc/>
     public Task<string[]> ResolveAsync(DiscoveryTarget target) => OnOwnThreadAsync<string[]>(() =>
     {
-        _resolver ??= target.Server is { } server ? new DnsServerResolver(server) : new SystemResolver();
-        return [.. _resolver.Resolve(target.Name)
-            .Select(address => new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, target.Port).ToString())];
+        if (target.Server is { } server)
+        {
+            _resolver ??= new DnsServerResolver(server);
+        }
+
+        IReadOnlyList<IPAddress> found = _resolver?.Resolve(target.Name) ?? Dns.GetHostAddresses(target.Name);
+        return [.. found.Select(address => new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, target.Port).ToString())];
     });
 
     /// <inheritdoc/>

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
@@ -7,27 +8,16 @@ namespace RaftStore.Cluster.Faults;
 /// <summary>Injects faults into one node: it drops or delays frames to and from other members, slows down log writes, or changes the speed of the clock. The
 /// injector wraps the node's interfaces, so the node is unaware of the faults.</summary>
 /// <remarks>Connections stay open, so the peer sees only silence, as in a network partition. Only <see cref="Reset"/> closes them.</remarks>
-internal sealed class FaultInjector : IDisposable
+/// <param name="meter">Counts delayed frames that turn out to be invalid when they are delivered.</param>
+internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter, ILogger log) : IDisposable
 {
     private readonly Lock _gate = new();
     private readonly DelayedActionQueue _delays = new();
-    private readonly NodeClock _clock;
-    private readonly PeerCounterCollector _meter;
-    private readonly ILogger _log;
     private FaultPlan _plan = FaultPlan.None;
     private NodeRuntime? _runtime; // under _gate
     private PeerTransport? _transport;
     private long _framesDropped;
     private long _framesDelayed;
-
-    /// <summary>Starts without faults.</summary>
-    /// <param name="meter">Counts delayed frames that turn out to be invalid when they are delivered.</param>
-    public FaultInjector(NodeClock clock, PeerCounterCollector meter, ILogger log)
-    {
-        _clock = clock;
-        _meter = meter;
-        _log = log;
-    }
 
     public FaultPlan Plan => Volatile.Read(ref _plan);
 
@@ -47,7 +37,7 @@ internal sealed class FaultInjector : IDisposable
             FaultPlan plan = change(_plan);
             Volatile.Write(ref _plan, plan);
             Apply(plan);
-            FaultLog.Changed(_log, plan.ToString());
+            FaultLog.Changed(log, plan.ToString());
             return plan;
         }
     }
@@ -75,7 +65,7 @@ internal sealed class FaultInjector : IDisposable
         {
             if (receive(from, channel, frame) is not null)
             {
-                _meter.CountFrameRefused();
+                meter.CountFrameRefused();
             }
         });
         return null;
@@ -96,9 +86,9 @@ internal sealed class FaultInjector : IDisposable
 
     private void Apply(FaultPlan plan)
     {
-        if (_clock.Factor != plan.TickFactor)
+        if (clock.Factor != plan.TickFactor)
         {
-            _clock.Factor = plan.TickFactor;
+            clock.Factor = plan.TickFactor;
             _runtime?.Wake();
         }
 
@@ -108,7 +98,7 @@ internal sealed class FaultInjector : IDisposable
         }
     }
 
-    private bool TryFind(System.Collections.Immutable.ImmutableSortedDictionary<string, PeerFault> faults, NodeId peer, out PeerFault fault)
+    private bool TryFind(ImmutableSortedDictionary<string, PeerFault> faults, NodeId peer, out PeerFault fault)
     {
         fault = default;
         return !faults.IsEmpty && Volatile.Read(ref _transport)?.NameOf(peer) is { } name && faults.TryGetValue(name, out fault);

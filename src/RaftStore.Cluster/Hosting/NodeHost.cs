@@ -33,7 +33,6 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
     private readonly Action<Exception> _onFatal;
     private readonly ILogger _log;
-    private readonly TlsFiles? _peerCertificates;
     private readonly PeerNetwork _network;
     private readonly PeerIdentity _self;
     private readonly StartupProgress _progress;
@@ -70,13 +69,13 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         ILogger security = loggers.CreateLogger("RaftStore.Security");
         ClientCertificates = settings.Tls is { } forClients
             ? new TlsFiles(forClients, "clients", (next, current) => CertificateChecks.ForClients(next, current, settings), security) : null;
-        _peerCertificates = settings.PeerTls is { } forPeers
+        PeerCertificates = settings.PeerTls is { } forPeers
             ? new TlsFiles(forPeers, "nodes", (next, _) => CertificateChecks.ForPeers(next, settings), security) : null;
 
         // Leave time for several keep-alives, even with a very short election timeout.
         PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
         _network = new PeerNetwork(limits with { SilenceTimeoutMs = Math.Max(limits.SilenceTimeoutMs, 4 * limits.KeepAliveMs) },
-            new PeerSockets(new PeerCounterCollector(), _peerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Peers"));
+            new PeerSockets(new PeerCounterCollector(), PeerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Peers"));
         if (settings.InjectsFaults)
         {
             ILogger faultLog = loggers.CreateLogger("RaftStore.Faults");
@@ -123,10 +122,10 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     internal TlsFiles? ClientCertificates { get; }
 
     /// <summary>The certificates for peers; null without TLS.</summary>
-    internal TlsFiles? PeerCertificates => _peerCertificates;
+    internal TlsFiles? PeerCertificates { get; }
 
     /// <summary>All certificates of this node.</summary>
-    internal IEnumerable<TlsFiles> Certificates => new[] { ClientCertificates, _peerCertificates }.OfType<TlsFiles>();
+    internal IEnumerable<TlsFiles> Certificates => new[] { ClientCertificates, PeerCertificates }.OfType<TlsFiles>();
 
     /// <summary>The fault injector, or null if it is off.</summary>
     internal FaultInjector? Faults { get; }
@@ -145,9 +144,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             }
 
             MembersView? view = Volatile.Read(ref _members);
-            if (view is null || !view.IsOf(running))
+            Configuration configuration = running.Replica.Status.Configuration;
+            IReadOnlyDictionary<NodeId, string> addresses = running.Transport.Peers.ClientAddresses;
+            if (view is null || !ReferenceEquals(view.Configuration, configuration) || !ReferenceEquals(view.Addresses, addresses))
             {
-                view = new MembersView(running);
+                view = new MembersView(configuration, addresses);
                 Volatile.Write(ref _members, view);
             }
 
@@ -322,7 +323,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             return null;
         }
 
-        if (!string.Equals(identity.Name, _settings.Name, StringComparison.Ordinal))
+        if (identity.Name != _settings.Name)
         {
             throw new DataDirectoryException(directory.Path, -1,
                 $"it belongs to node {identity.Name} of cluster {identity.Cluster}, not to {_settings.Name}: use --name {identity.Name}, or "
@@ -489,7 +490,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         _listener?.Dispose();
         Running?.Dispose();
         Faults?.Dispose();
-        _peerCertificates?.Dispose();
+        PeerCertificates?.Dispose();
         ClientCertificates?.Dispose();
         using DataDirectory? directory = _directory;
         if (_settings.IsReadReplica && Volatile.Read(ref _isRemoved) != 0 && directory?.Identity is not null)
@@ -506,22 +507,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     }
 
     /// <summary>The configuration with client addresses filled in. A new instance is built whenever the configuration or a client address changes.</summary>
-    private sealed class MembersView
+    private sealed record MembersView(Configuration Configuration, IReadOnlyDictionary<NodeId, string> Addresses)
     {
-        private readonly Configuration _configuration;
-        private readonly object _addresses;
-
-        public MembersView(RunningNode running)
-        {
-            _configuration = running.Replica.Status.Configuration;
-            var addresses = running.Transport.Peers.ClientAddresses;
-            _addresses = addresses;
-            Members = _configuration.Map(member => member with { ClientAddress = addresses.GetValueOrDefault(member.Id, member.ClientAddress) });
-        }
-
-        public Configuration Members { get; }
-
-        public bool IsOf(RunningNode running) => ReferenceEquals(_configuration, running.Replica.Status.Configuration)
-            && ReferenceEquals(_addresses, running.Transport.Peers.ClientAddresses);
+        public Configuration Members { get; } =
+            Configuration.Map(member => member with { ClientAddress = Addresses.GetValueOrDefault(member.Id, member.ClientAddress) });
     }
 }

@@ -28,7 +28,6 @@ internal sealed class RunningNode : IDisposable
     private readonly WriteAheadLog _log;
     private readonly StatusLogger _statusLogger;
     private readonly MemoryMonitor _memory;
-    private readonly AddressPublisher _addresses;
     private readonly FaultInjector? _faults;
     private readonly string _directory;
 
@@ -41,8 +40,6 @@ internal sealed class RunningNode : IDisposable
         _log = log;
         _statusLogger = new StatusLogger(replica, transport.NameOf, settings, dependencies.Log, onRemoved);
         _memory = new MemoryMonitor(replica, dependencies.Budget, dependencies.Tuning, dependencies.Log);
-        _addresses = new AddressPublisher(replica, dependencies.Clock, transport.Self,
-            (address, timeoutMs) => PeerProbeResult.AskAsync(transport.Self, address, timeoutMs, dependencies.Network.Sockets), dependencies.Log);
         _faults = dependencies.Faults;
         _directory = settings.DataPath;
     }
@@ -100,7 +97,9 @@ internal sealed class RunningNode : IDisposable
             };
             transport.Start(callbacks, replica.Status.Configuration);
             _ = Task.Run(() => running._statusLogger.RunAsync(onFatal));
-            _ = Task.Run(running._addresses.RunAsync);
+            AddressPublisher addresses = new(replica, clock, self,
+                (address, timeoutMs) => PeerProbeResult.AskAsync(self, address, timeoutMs, network.Sockets), log);
+            _ = Task.Run(addresses.RunAsync);
             NodeLog.Running(log, identity.Name, identity.Node, identity.Cluster, recovered.Found.HardState.Term, LastIndexOf(recovered.Found));
             return running;
         }
@@ -141,15 +140,13 @@ internal sealed class RunningNode : IDisposable
 
     private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity, MemoryBudget budget, NodeClock clock, INodeObserver? observer)
     {
-        Span<byte> seed = stackalloc byte[sizeof(ulong)];
-        RandomNumberGenerator.Fill(seed);
         return new NodeOptions
         {
             NodeQuotaBytes = settings.QuotaBytes,
             Raft = new RaftOptions
             {
                 Id = identity.Node,
-                Seed = BitConverter.ToUInt64(seed),
+                Seed = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))),
                 HeartbeatIntervalMs = settings.HeartbeatMs,
                 MinElectionTimeoutMs = settings.MinElectionTimeoutMs,
                 MaxElectionTimeoutMs = settings.MaxElectionTimeoutMs,

@@ -41,8 +41,8 @@ internal sealed class StartupProgress(ILogger log)
 
     private static string Describe(RecoveryProgress progress) => progress.Stage switch
     {
-        RecoveryStage.Snapshot => FormattableString.Invariant($"it has loaded {progress.Done >> 20} of {progress.Total >> 20} MiB of its snapshot"),
-        RecoveryStage.Log => FormattableString.Invariant($"it has read {progress.Done} of {progress.Total} segments of its log"),
+        RecoveryStage.Snapshot => $"it has loaded {progress.Done >> 20} of {progress.Total >> 20} MiB of its snapshot",
+        RecoveryStage.Log => $"it has read {progress.Done} of {progress.Total} segments of its log",
         _ => throw new NotSupportedException($"Unknown stage {progress.Stage}."),
     };
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftStore.Contracts;
 
 namespace RaftStore.Cluster.Settings;
 
@@ -16,18 +17,15 @@ internal static class ByteSizes
             digits = text.Length;
         }
 
-        long unit = digits == 0
-            ? 0
-            : text[digits..] switch
-            {
-                "" or "B" => 1,
-                "KiB" => 1L << 10,
-                "MiB" => 1L << 20,
-                "GiB" => 1L << 30,
-                "TiB" => 1L << 40,
-                _ => 0,
-            };
-        return TryMultiply(text, digits, unit, out bytes);
+        bytes = 0;
+        int unit = digits == text.Length ? 0 : Array.IndexOf(SizeUnits, text[digits..].ToString());
+        if (unit < 0 || !Digits.TryParse(text[..digits], out long number) || number > long.MaxValue >> (10 * unit))
+        {
+            return false;
+        }
+
+        bytes = number << (10 * unit);
+        return true;
     }
 
     /// <summary>Formats a byte count in the largest unit that gives a whole number.</summary>
@@ -35,17 +33,5 @@ internal static class ByteSizes
     {
         int unit = bytes == 0 ? 0 : Math.Min((int)long.TrailingZeroCount(bytes) / 10, SizeUnits.Length - 1);
         return (bytes >> (10 * unit)).ToString(CultureInfo.InvariantCulture) + SizeUnits[unit];
-    }
-
-    private static bool TryMultiply(ReadOnlySpan<char> text, int digits, long unit, out long product)
-    {
-        product = 0;
-        if (unit == 0 || !long.TryParse(text[..digits], NumberStyles.None, CultureInfo.InvariantCulture, out long number) || number > long.MaxValue / unit)
-        {
-            return false;
-        }
-
-        product = number * unit;
-        return true;
     }
 }

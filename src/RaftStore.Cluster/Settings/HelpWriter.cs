@@ -40,7 +40,7 @@ public sealed class HelpWriter(int terminalWidth)
         int column = Math.Min(MaxNameWidth, all.Select(row => row.Name.Length).Append(nameWidth).Max());
         string newLine = "\n" + new string(' ', column + 2);
         Verbatim(title, string.Join('\n', all.Select(row => (row.Name.Length > column ? row.Name + newLine : row.Name.PadRight(column + 2))
-            + Wrap(row.Text, _width - column - 4).Replace("\n", newLine, StringComparison.Ordinal))));
+            + Wrap(row.Text, _width - column - 4).Replace("\n", newLine))));
     }
 
     /// <summary>The whole help, ending with a newline.</summary>

@@ -1,5 +1,5 @@
-using System.Globalization;
 using System.Net;
+using RaftStore.Contracts;
 
 namespace RaftStore.Cluster.Settings;
 
@@ -27,7 +27,7 @@ internal readonly record struct HostPort(string Host, int Port)
     {
         endpoint = default;
         int colon = text.LastIndexOf(':');
-        if (colon <= 0 || !ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out ushort port))
+        if (colon <= 0 || !Digits.TryParse(text.AsSpan(colon + 1), out ushort port))
         {
             return false;
         }
@@ -54,7 +54,5 @@ internal readonly record struct HostPort(string Host, int Port)
     }
 
     /// <summary><c>host:port</c>, with brackets around an IPv6 address.</summary>
-    public override string ToString() => Host.Contains(':', StringComparison.Ordinal)
-        ? string.Create(CultureInfo.InvariantCulture, $"[{Host}]:{Port}")
-        : string.Create(CultureInfo.InvariantCulture, $"{Host}:{Port}");
+    public override string ToString() => Host.Contains(':') ? $"[{Host}]:{Port}" : $"{Host}:{Port}";
 }

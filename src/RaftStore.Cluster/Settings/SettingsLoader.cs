@@ -67,7 +67,7 @@ internal static class SettingsLoader
         List<InitialMember> members = [];
         foreach (string entry in entries)
         {
-            int equals = entry.IndexOf('=', StringComparison.Ordinal);
+            int equals = entry.IndexOf('=');
             if (equals < 0 || !NodeName.IsValid(entry.AsSpan(0, equals)) || !HostPort.TryParse(entry[(equals + 1)..], out HostPort address)
                 || address.Port == 0)
             {

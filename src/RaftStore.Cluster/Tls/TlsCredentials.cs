@@ -33,7 +33,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
             throw new CryptographicException("Its type of key is not supported: use RSA or ECDSA, not Ed25519 or RSA-PSS");
         }
 
-        if (key.Contains("BEGIN ENCRYPTED", StringComparison.Ordinal) || key.Contains(",ENCRYPTED", StringComparison.Ordinal))
+        if (key.Contains("BEGIN ENCRYPTED") || key.Contains(",ENCRYPTED"))
         {
             throw new CryptographicException("Its key is encrypted: remove the password with 'openssl pkey'");
         }

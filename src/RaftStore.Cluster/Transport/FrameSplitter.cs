@@ -6,7 +6,11 @@ namespace RaftStore.Cluster.Transport;
 /// keep a reference to a frame. Not thread-safe.</summary>
 /// <remarks>A keep-alive consists of four zero bytes between frames. Memory is allocated only as bytes arrive. The declared length is not trusted, because an
 /// attacker could declare a huge frame with four bytes.</remarks>
-internal sealed class FrameSplitter : IDisposable
+/// <param name="deliver">Receives a frame. Returns null if the frame is valid, and an error message otherwise.</param>
+/// <param name="maxLengthBytes">The longest frame accepted.</param>
+/// <param name="memory">A limit for long frames, shared with other connections; null for no such limit.</param>
+internal sealed class FrameSplitter(Func<ReadOnlyMemory<byte>, string?> deliver, int maxLengthBytes = PeerFrames.MaxLengthBytes,
+    FrameMemoryLimit? memory = null) : IDisposable
 {
     /// <summary>Bytes in a chunk: small enough to stay off the large-object heap, which is collected only with the oldest generation.</summary>
     public const int ChunkBytes = 64 << 10;
@@ -21,9 +25,6 @@ internal sealed class FrameSplitter : IDisposable
     /// <summary>The receive buffer is replaced when it has less free space than this, to avoid many small reads from the socket.</summary>
     private const int MinFreeBytes = 8 << 10;
 
-    private readonly Func<ReadOnlyMemory<byte>, string?> _deliver;
-    private readonly int _maxLengthBytes;
-    private readonly FrameMemoryLimit? _memory;
     private byte[] _chunk = GC.AllocateUninitializedArray<byte>(ChunkBytes);
     private int _start;
     private int _end;
@@ -31,17 +32,6 @@ internal sealed class FrameSplitter : IDisposable
     private int _ownFilled;
     private int _ownLength;
     private long _taken;
-
-    /// <summary>Creates a splitter that passes every complete frame to <paramref name="deliver"/>.</summary>
-    /// <param name="deliver">Receives a frame. Returns null if the frame is valid, and an error message otherwise.</param>
-    /// <param name="maxLengthBytes">The longest frame accepted.</param>
-    /// <param name="memory">A limit for long frames, shared with other connections; null for no such limit.</param>
-    public FrameSplitter(Func<ReadOnlyMemory<byte>, string?> deliver, int maxLengthBytes = PeerFrames.MaxLengthBytes, FrameMemoryLimit? memory = null)
-    {
-        _deliver = deliver;
-        _maxLengthBytes = maxLengthBytes;
-        _memory = memory;
-    }
 
     public static ReadOnlyMemory<byte> KeepAlive { get; } = new byte[sizeof(int)];
 
@@ -89,7 +79,7 @@ internal sealed class FrameSplitter : IDisposable
         byte[] frame = _own;
         _own = null;
         Release();
-        return _deliver(frame);
+        return deliver(frame);
     }
 
     /// <summary>Frees the memory of an unfinished frame when the connection ends.</summary>
@@ -98,7 +88,7 @@ internal sealed class FrameSplitter : IDisposable
     private string? Grow(byte[] full)
     {
         int more = Math.Min(full.Length, _ownLength - full.Length);
-        if (_memory?.TryTake(more) == false)
+        if (memory?.TryTake(more) == false)
         {
             return "nodes that are not members here are sending too many long frames";
         }
@@ -111,7 +101,7 @@ internal sealed class FrameSplitter : IDisposable
 
     private void Release()
     {
-        _memory?.Release(_taken);
+        memory?.Release(_taken);
         _taken = 0;
     }
 
@@ -127,7 +117,7 @@ internal sealed class FrameSplitter : IDisposable
             }
 
             int length = PeerFrames.PeekLengthBytes(bytes.Span[..sizeof(int)]);
-            if (length < PeerFrames.HeaderBytes || length > _maxLengthBytes)
+            if (length < PeerFrames.HeaderBytes || length > maxLengthBytes)
             {
                 return "the frame's length is out of range";
             }
@@ -147,7 +137,7 @@ internal sealed class FrameSplitter : IDisposable
             }
 
             _start += length;
-            if (_deliver(bytes[..length]) is { } error)
+            if (deliver(bytes[..length]) is { } error)
             {
                 return error;
             }

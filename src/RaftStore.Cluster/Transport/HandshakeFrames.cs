@@ -84,13 +84,16 @@ internal static class HandshakeFrames
     public static HandshakeRequest? ReadRequest(PeerSocket socket, int timeoutMs) =>
         Read(socket, MaxRequestBytes, timeoutMs) is { } bytes ? Parse<HandshakeRequest>(bytes) : null;
 
-    /// <summary>Reads a handshake response.</summary>
+    /// <summary>Sends a handshake request, and reads its response. The timeout applies to each of the two steps.</summary>
     /// <exception cref="HandshakeException">The message is not a response, or the other side closed the connection without responding.</exception>
-    public static HandshakeResponse ReadResponse(PeerSocket socket, int timeoutMs, int maxLength = MaxRequestBytes) =>
-        ParseResponse(Read(socket, maxLength, timeoutMs));
+    public static HandshakeResponse Ask(PeerSocket socket, HandshakeRequest request, int timeoutMs, int maxResponseBytes)
+    {
+        socket.SendAll(Encode(request), timeoutMs);
+        return ParseResponse(Read(socket, maxResponseBytes, timeoutMs));
+    }
 
     /// <summary>Parses the result of <see cref="Read"/> as a handshake response.</summary>
-    /// <inheritdoc cref="ReadResponse" path="/exception"/>
+    /// <inheritdoc cref="Ask" path="/exception"/>
     public static HandshakeResponse ParseResponse(byte[]? message) =>
         Parse<HandshakeResponse>(message ?? throw new HandshakeException("the connection was closed without a response"));
 

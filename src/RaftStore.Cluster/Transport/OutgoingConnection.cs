@@ -9,23 +9,22 @@ namespace RaftStore.Cluster.Transport;
 /// <remarks> If nothing is queued, the caller's thread sends a short frame directly. Any bytes that the kernel does not accept at once are queued. A direct
 /// send saves a thread wake-up. All other frames are queued, and the channel's thread sends them in batches. On two cores, a 300-byte round trip over loopback
 /// takes 18–23 µs of CPU time with direct sends. Queuing every frame raises the CPU time to 38–43 µs. </remarks>
-internal sealed class OutgoingConnection : IDisposable
+/// <param name="peer">The member to reach.</param>
+/// <param name="findAddresses">Addresses to try, the most likely first; at least one. Called before every attempt.</param>
+/// <param name="statusOf">Returns a suffix for log messages that marks a peer as a non-member.</param>
+/// <param name="setting">The options shared by all channels of the node.</param>
+internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerChannel channel, Func<IReadOnlyList<string>> findAddresses,
+    Func<NodeId, string> statusOf, OutgoingConnectionOptions setting) : IDisposable
 {
     private readonly Lock _gate = new();
     private readonly AutoResetEvent _wake = new(initialState: false);
-    private readonly SendQueue _queue;
+    private readonly SendQueue _queue = new(PeerLimits.MaxQueueBytes(channel));
     private readonly List<ArraySegment<byte>> _directPieces = new(PeerSocket.MaxGather);
     private readonly List<ArraySegment<byte>> _pieces = new(PeerSocket.MaxGather);
-    private readonly Member _peer;
-    private readonly PeerChannel _channel;
-    private readonly Func<IReadOnlyList<string>> _addresses;
-    private readonly Func<NodeId, string> _statusOf;
-    private readonly PeerDialer _dialer;
-    private readonly PeerLimits _limits;
-    private readonly PeerCounterCollector _meter;
-    private readonly PeerCallbacks _events;
-    private readonly ILogger _log;
-    private readonly Thread _thread;
+    private readonly PeerDialer _dialer = new(self, peer, channel, statusOf, setting);
+    private readonly PeerLimits _limits = setting.Limits;
+    private readonly PeerCounterCollector _meter = setting.Sockets.Meter;
+    private Thread? _thread;
 
     // Guarded by _gate. The socket is set after the handshake, and cleared when the connection closes.
     private PeerSocket? _socket;
@@ -33,27 +32,6 @@ internal sealed class OutgoingConnection : IDisposable
     private bool _isBroken;
     private bool _isStopped;
     private bool _mayBeOver;
-
-    /// <summary>Creates the channel, but does not connect yet.</summary>
-    /// <param name="peer">The member to reach.</param>
-    /// <param name="addresses">Addresses to try, the most likely first; at least one. Called before every attempt.</param>
-    /// <param name="statusOf">Returns a suffix for log messages that marks a peer as a non-member.</param>
-    /// <param name="setting">The options shared by all channels of the node.</param>
-    public OutgoingConnection(PeerIdentity self, Member peer, PeerChannel channel, Func<IReadOnlyList<string>> addresses,
-        Func<NodeId, string> statusOf, OutgoingConnectionOptions setting)
-    {
-        _dialer = new PeerDialer(self, peer, channel, statusOf, setting);
-        _peer = peer;
-        _channel = channel;
-        _addresses = addresses;
-        _statusOf = statusOf;
-        _limits = setting.Limits;
-        _meter = setting.Sockets.Meter;
-        _events = setting.Events;
-        _log = setting.Log;
-        _queue = new SendQueue(PeerLimits.MaxQueueBytes(channel));
-        _thread = new Thread(Run, maxStackSize: 256 << 10) { IsBackground = true, Name = $"to {peer.Name} {channel}" };
-    }
 
     /// <summary>The IP address and port at which the peer last accepted this channel; null if it never has. Any thread may read this property.</summary>
     public string? LastAddress { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
@@ -70,7 +48,12 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    public void Start() => _thread.Start();
+    /// <summary>Begins to connect.</summary>
+    public void Start()
+    {
+        _thread = new Thread(Run, maxStackSize: 256 << 10) { IsBackground = true, Name = $"to {peer.Name} {channel}" };
+        _thread.Start();
+    }
 
     /// <summary>Sends or queues a frame. Never blocks.</summary>
     /// <returns>False if the frame was dropped.</returns>
@@ -145,7 +128,7 @@ internal sealed class OutgoingConnection : IDisposable
     /// <summary>Waits until the thread has ended after <see cref="Dispose"/>.</summary>
     public void Join(TimeSpan limit)
     {
-        if (_thread.IsAlive && _thread.Join(limit))
+        if (_thread is { IsAlive: true } && _thread.Join(limit))
         {
             _wake.Dispose();
         }
@@ -168,7 +151,7 @@ internal sealed class OutgoingConnection : IDisposable
         int attempt = 0;
         while (!IsStopped)
         {
-            IReadOnlyList<string> addresses = _addresses();
+            IReadOnlyList<string> addresses = findAddresses();
             string address = addresses[attempt++ % addresses.Count];
             if (TryConnect(address) is not { } socket)
             {
@@ -176,14 +159,14 @@ internal sealed class OutgoingConnection : IDisposable
                 continue;
             }
 
-            PeerLog.Connected(_log, _peer.Name, _peer.Id, _statusOf(_peer.Id), _channel, socket.Remote);
-            _events.Connected(_peer.Id, _channel);
+            PeerLog.Connected(setting.Log, peer.Name, peer.Id, statusOf(peer.Id), channel, socket.Remote);
+            setting.Events.Connected(peer.Id, channel);
             long connectedMs = Environment.TickCount64;
             string why = SendUntilLost(ref socket, address);
 
             // Always reset the control channel's backoff. If the backoff kept growing, a few broken connections could delay heartbeats long enough to trigger
             // an election.
-            if (_channel == PeerChannel.Control || Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
+            if (channel == PeerChannel.Control || Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
             {
                 delay.Reset();
             }
@@ -339,8 +322,8 @@ internal sealed class OutgoingConnection : IDisposable
         _meter.CountFramesDropped(dropped);
         if (!isStopped)
         {
-            PeerLog.Lost(_log, _peer.Name, _peer.Id, _statusOf(_peer.Id), _channel, why, dropped);
-            _events.Lost(_peer.Id, _channel);
+            PeerLog.Lost(setting.Log, peer.Name, peer.Id, statusOf(peer.Id), channel, why, dropped);
+            setting.Events.Lost(peer.Id, channel);
         }
     }
 

@@ -1,6 +1,6 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using RaftStore.Contracts;
 
 namespace RaftStore.Cluster.Transport;
 
@@ -12,7 +12,7 @@ internal readonly record struct PeerAddress(string Host, int Port)
     public static PeerAddress Parse(string text)
     {
         int colon = text.LastIndexOf(':');
-        if (colon <= 0 || !int.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out int port) || port > IPEndPoint.MaxPort)
+        if (colon <= 0 || !Digits.TryParse(text.AsSpan(colon + 1), out int port) || port > IPEndPoint.MaxPort)
         {
             throw new FormatException($"'{text}' is not HOST:PORT");
         }
@@ -30,7 +30,4 @@ internal readonly record struct PeerAddress(string Host, int Port)
         return found.Length == 0 ? throw new SocketException((int)SocketError.HostNotFound)
             : [.. found.Distinct().OrderBy(address => address.AddressFamily != AddressFamily.InterNetwork).Select(address => new IPEndPoint(address, port))];
     }
-
-    /// <inheritdoc/>
-    public override string ToString() => Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]:{Port}" : $"{Host}:{Port}";
 }

@@ -45,8 +45,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         {
             socket = setting.Sockets.Connect(address, setting.Limits.ConnectTimeoutMs);
             socket.CheckIsOf(peer.Name, peer.PeerAddress, address);
-            socket.SendAll(HandshakeFrames.Encode(request), setting.Limits.HandshakeTimeoutMs);
-            HandshakeResponse response = HandshakeFrames.ReadResponse(socket, setting.Limits.HandshakeTimeoutMs,
+            HandshakeResponse response = HandshakeFrames.Ask(socket, request, setting.Limits.HandshakeTimeoutMs,
                 request.Channel == HandshakeChannel.Probe ? MemberCertificateCheck.MaxResponseBytes : HandshakeFrames.MaxRequestBytes);
             if (response.Refusal == HandshakeRefusal.Duplicate)
             {

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using RaftStore.Cluster.Settings;
 using RaftStore.Node.Messages;
@@ -9,10 +10,9 @@ namespace RaftStore.Cluster.Transport;
 internal sealed class PeerDirectory(PeerIdentity self, Func<Member, IReadOnlyList<string>> addressesOf)
 {
     private readonly Lock _gate = new();
-    private readonly Dictionary<NodeId, ulong> _incarnations = []; // under _gate
+    private readonly ConcurrentDictionary<NodeId, (string Version, ulong Incarnation)> _processes = []; // written under _gate
     private ImmutableSortedDictionary<NodeId, string> _clientAddresses = ImmutableSortedDictionary<NodeId, string>.Empty.Add(self.Id, self.ClientAddress);
     private ImmutableSortedDictionary<NodeId, string> _heardAddresses = ImmutableSortedDictionary<NodeId, string>.Empty;
-    private ImmutableSortedDictionary<NodeId, string> _versions = ImmutableSortedDictionary<NodeId, string>.Empty;
 
     /// <summary>The members' client addresses.</summary>
     public ImmutableSortedDictionary<NodeId, string> ClientAddresses => Volatile.Read(ref _clientAddresses);
@@ -20,7 +20,7 @@ internal sealed class PeerDirectory(PeerIdentity self, Func<Member, IReadOnlyLis
     /// <summary>A member's program version, as of this node's last connection to it; null if there was no connection, or the member reported no
     /// version.</summary>
     public string? VersionOf(NodeId member) =>
-        member == self.Id ? ServerVersion.Text : Volatile.Read(ref _versions).GetValueOrDefault(member) is { Length: > 0 } version ? version : null;
+        member == self.Id ? ServerVersion.Text : _processes.GetValueOrDefault(member).Version is { Length: > 0 } version ? version : null;
 
     /// <summary>Addresses to try for a peer; the address from the peer's handshake comes last. If a peer has moved, its handshake reports the new address
     /// before the configuration does. A wrong address does no harm, because the handshake checks the cluster id and both node ids.</summary>
@@ -48,9 +48,8 @@ internal sealed class PeerDirectory(PeerIdentity self, Func<Member, IReadOnlyLis
         lock (_gate)
         {
             Learn(ref _clientAddresses, peer, response.ClientAddress);
-            Volatile.Write(ref _versions, _versions.SetItem(peer, response.ProgramVersion));
-            ulong previous = _incarnations.GetValueOrDefault(peer);
-            _incarnations[peer] = response.Incarnation;
+            ulong previous = _processes.GetValueOrDefault(peer).Incarnation;
+            _processes[peer] = (response.ProgramVersion, response.Incarnation);
             return previous != 0 && response.Incarnation != 0 && previous != response.Incarnation;
         }
     }
@@ -62,8 +61,7 @@ internal sealed class PeerDirectory(PeerIdentity self, Func<Member, IReadOnlyLis
         {
             Volatile.Write(ref _clientAddresses, _clientAddresses.Remove(peer));
             Volatile.Write(ref _heardAddresses, _heardAddresses.Remove(peer));
-            Volatile.Write(ref _versions, _versions.Remove(peer));
-            _incarnations.Remove(peer);
+            _processes.TryRemove(peer, out _);
         }
     }
 

@@ -33,6 +33,9 @@ internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection
 
     public void EndProbe() => Volatile.Write(ref _isProbed, 0);
 
+    /// <summary>Calls <see cref="OutgoingConnection.Probe"/> on every channel. Needs no lock.</summary>
+    public void ProbeOutgoing() => Array.ForEach(Outgoing, connection => connection.Probe());
+
     /// <summary>Ends all connections. They are reopened as usual. Needs no lock.</summary>
     public void Reset()
     {

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 
 namespace RaftStore.Cluster.Transport;
@@ -20,13 +21,12 @@ internal sealed class PeerListener : IDisposable
     /// <summary>The connections in <see cref="_accepted"/> that are still in their handshake, the oldest first.</summary>
     private readonly List<PeerSocket> _handshaking = [];
     private readonly Socket _socket;
-    private readonly System.Net.IPEndPoint _bound;
+    private readonly IPEndPoint _bound;
     private readonly PeerAcceptor _acceptor;
     private readonly PeerLimits _limits;
     private readonly PeerSockets _sockets;
     private readonly ILogger _log;
     private readonly Action<Exception> _onFatal;
-    private readonly Thread _thread;
 
     /// <summary>Binds the port. No connection is accepted until <see cref="Start"/> is called.</summary>
     /// <param name="address">The address, as host:port.</param>
@@ -42,8 +42,7 @@ internal sealed class PeerListener : IDisposable
         _log = log;
         _onFatal = onFatal;
         _socket = Bind(address);
-        _bound = (System.Net.IPEndPoint)_socket.LocalEndPoint!;
-        _thread = new Thread(Accept, maxStackSize: 256 << 10) { IsBackground = true, Name = "peer listener" };
+        _bound = (IPEndPoint)_socket.LocalEndPoint!;
     }
 
     /// <summary>The bound port. If port 0 was requested, this is the port that the system chose.</summary>
@@ -56,7 +55,7 @@ internal sealed class PeerListener : IDisposable
     public void Start()
     {
         PeerLog.Listening(_log, Address);
-        _thread.Start();
+        new Thread(Accept, maxStackSize: 256 << 10) { IsBackground = true, Name = "peer listener" }.Start();
     }
 
     /// <summary>Closes the port and every connection accepted on it.</summary>
@@ -78,9 +77,9 @@ internal sealed class PeerListener : IDisposable
         Socket? socket = null;
         try
         {
-            System.Net.IPEndPoint endPoint = PeerAddress.Parse(address).Resolve()[0];
+            IPEndPoint endPoint = PeerAddress.Parse(address).Resolve()[0];
             socket = new Socket(endPoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-            if (endPoint.Address.Equals(System.Net.IPAddress.IPv6Any))
+            if (endPoint.Address.Equals(IPAddress.IPv6Any))
             {
                 socket.DualMode = true;
             }
@@ -155,12 +154,7 @@ internal sealed class PeerListener : IDisposable
         {
             // The process may not start more threads. The peer will connect again.
             PeerLog.AcceptFailed(_log, e.Message);
-            socket.Dispose();
-            lock (_gate)
-            {
-                _handshaking.Remove(socket);
-                _accepted.Remove(socket);
-            }
+            Close(socket);
         }
     }
 
@@ -195,12 +189,17 @@ internal sealed class PeerListener : IDisposable
         }
         finally
         {
-            socket.Dispose();
-            EndHandshake(socket);
-            lock (_gate)
-            {
-                _accepted.Remove(socket);
-            }
+            Close(socket);
+        }
+    }
+
+    private void Close(PeerSocket socket)
+    {
+        socket.Dispose();
+        lock (_gate)
+        {
+            _handshaking.Remove(socket);
+            _accepted.Remove(socket);
         }
     }
 

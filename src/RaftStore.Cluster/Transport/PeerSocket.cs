@@ -127,27 +127,19 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>The unencrypted <see cref="Receive"/>, used by <see cref="PeerTlsStream"/>.</summary>
     internal int ReceivePlain(Span<byte> target, int timeoutMs)
     {
-        SocketError error;
-        int count;
         if (_socket.Blocking)
         {
             if (_receiveTimeoutMs != timeoutMs)
             {
                 _socket.ReceiveTimeout = _receiveTimeoutMs = timeoutMs;
             }
-
-            count = _socket.Receive(target, SocketFlags.None, out error);
         }
-        else
+        else if (!_socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectRead))
         {
-            if (!_socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectRead))
-            {
-                return -1;
-            }
-
-            count = _socket.Receive(target, SocketFlags.None, out error);
+            return -1;
         }
 
+        int count = _socket.Receive(target, SocketFlags.None, out SocketError error);
         if (error is SocketError.TimedOut or SocketError.WouldBlock)
         {
             return -1;
@@ -167,7 +159,7 @@ internal sealed class PeerSocket : IDisposable
     {
         while (!source.IsEmpty)
         {
-            if (!_socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectWrite))
+            if (!WaitWritable(timeoutMs))
             {
                 throw new SocketException((int)SocketError.TimedOut);
             }

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Tls;
+using RaftStore.Contracts;
 using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Cluster.Transport;
@@ -158,26 +159,8 @@ internal sealed class PeerTlsStream : IDisposable
     private sealed class ReadTimeoutException() : IOException("the other side sent nothing in time");
 
     /// <summary>The inner stream on which <see cref="SslStream"/> reads and writes encrypted bytes.</summary>
-    private sealed class EncryptedStream(PeerTlsStream tls) : Stream
+    private sealed class EncryptedStream(PeerTlsStream tls) : SequentialStream(FileAccess.ReadWrite)
     {
-        public override bool CanRead => true;
-
-        public override bool CanSeek => false;
-
-        public override bool CanWrite => true;
-
-        public override long Length => throw new NotSupportedException();
-
-        public override long Position
-        {
-            get => throw new NotSupportedException();
-            set => throw new NotSupportedException();
-        }
-
-        public override void Flush()
-        {
-        }
-
         public override int Read(Span<byte> buffer)
         {
             // During the handshake, flush the buffered bytes before reading, because the other side is waiting for them.
@@ -187,14 +170,6 @@ internal sealed class PeerTlsStream : IDisposable
                 ? count : throw new ReadTimeoutException();
         }
 
-        public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
-
         public override void Write(ReadOnlySpan<byte> buffer) => tls._held.Write(buffer);
-
-        public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
-
-        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-        public override void SetLength(long value) => throw new NotSupportedException();
     }
 }

@@ -344,10 +344,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
 
         Volatile.Write(ref _links, _links.SetItem(peer.Id, new PeerLink(peer, isNonMember, link.Outgoing) { Incoming = link.Incoming, LeftMs = link.LeftMs }));
-        foreach (OutgoingConnection connection in link.Outgoing)
-        {
-            connection.Probe();
-        }
+        link.ProbeOutgoing();
     }
 
     /// <summary>A suffix for log messages that marks a peer as a non-member; empty for a member.</summary>
@@ -417,16 +414,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
     }
 
-    private void ProbePeer(NodeId peer)
-    {
-        if (Links.TryGetValue(peer, out PeerLink? link))
-        {
-            foreach (OutgoingConnection connection in link.Outgoing)
-            {
-                connection.Probe();
-            }
-        }
-    }
+    private void ProbePeer(NodeId peer) => Links.GetValueOrDefault(peer)?.ProbeOutgoing();
 
     private void LearnFrom(NodeId peer, HandshakeResponse response)
     {

@@ -20,8 +20,7 @@ internal static class ProbeClient
     public static PeerInfo Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
         using PeerSocket socket = sockets.Connect(address, timeoutMs);
-        socket.SendAll(HandshakeFrames.Encode(HandshakeRules.CreateProbe(asker)), timeoutMs);
-        PeerInfo node = ProbeResponse.Parse(HandshakeFrames.ReadResponse(socket, timeoutMs, MaxResponseBytes));
+        PeerInfo node = ProbeResponse.Parse(HandshakeFrames.Ask(socket, HandshakeRules.CreateProbe(asker), timeoutMs, MaxResponseBytes));
         bool needsStatedHost = !socket.IsOf(node.Name, address) && socket.IsOf(node.Name, node.PeerAddress);
         socket.CheckIsOf(node.Name, needsStatedHost && LeadsTo(node.PeerAddress, address) ? node.PeerAddress : address);
         return node;
@@ -37,8 +36,7 @@ internal static class ProbeClient
         {
             using PeerSocket socket = sockets.Connect(address, timeoutMs);
             socket.CheckIsOf(member.Name, member.PeerAddress);
-            socket.SendAll(HandshakeFrames.Encode(request), timeoutMs);
-            HandshakeResponse response = HandshakeFrames.ReadResponse(socket, timeoutMs, MemberCertificateCheck.MaxResponseBytes);
+            HandshakeResponse response = HandshakeFrames.Ask(socket, request, timeoutMs, MemberCertificateCheck.MaxResponseBytes);
             HandshakeRules.CheckResponse(response, request);
             return response;
         }

@@ -65,17 +65,4 @@ internal static class ChangeArchiveFormat
     internal static long Pack(uint first, int second) => ((long)second << 32) | first;
 
     internal static (uint First, uint Second) Unpack(long pair) => unchecked(((uint)pair, (uint)(pair >> 32)));
-
-    internal static long NumberAt(ReadOnlySpan<byte> bytes, int position) => BinaryPrimitives.ReadInt64LittleEndian(bytes[(position * sizeof(long))..]);
-
-    internal static void WriteNumbers(IBufferWriter<byte> target, params ReadOnlySpan<long> numbers)
-    {
-        Span<byte> bytes = target.GetSpan(numbers.Length * sizeof(long));
-        for (int i = 0; i < numbers.Length; i++)
-        {
-            BinaryPrimitives.WriteInt64LittleEndian(bytes[(i * sizeof(long))..], numbers[i]);
-        }
-
-        target.Advance(numbers.Length * sizeof(long));
-    }
 }

@@ -26,15 +26,15 @@ public sealed class ChangeArchiveReader
     {
         _readBlock = readBlock;
         ReadOnlySpan<byte> head = Read(ChangeArchiveFormat.HeaderBytes).Span;
-        (uint format, uint records) = ChangeArchiveFormat.Unpack(ChangeArchiveFormat.NumberAt(head, 1));
+        (uint format, uint records) = ChangeArchiveFormat.Unpack(head.FieldAt(1));
         if (!head.StartsWith(ChangeArchiveFormat.Magic))
         {
             throw Invalid($"The file is not a list of changes.");
         }
 
         RulesVersionTable.CheckFormat(format);
-        Header = new ChangeArchiveHeader(ChangeArchiveFormat.NumberAt(head, 2), ChangeArchiveFormat.NumberAt(head, 3), ChangeArchiveFormat.NumberAt(head, 4),
-            ChangeArchiveFormat.NumberAt(head, 5), ChangeArchiveFormat.NumberAt(head, 6), ChangeArchiveFormat.NumberAt(head, 7));
+        Header = new ChangeArchiveHeader(head.FieldAt(2), head.FieldAt(3), head.FieldAt(4),
+            head.FieldAt(5), head.FieldAt(6), head.FieldAt(7));
         if (Header is not { AfterRevision: > 0, Revision: < 1L << 53, Changes: >= 0 } || Header.Revision < Header.AfterRevision)
         {
             throw Invalid($"The header is impossible: {Header}.");
@@ -43,7 +43,7 @@ public sealed class ChangeArchiveReader
         (_changesLeft, _revision) = (Header.Changes, Header.AfterRevision + 1);
         for (; records > 0; records--)
         {
-            (uint id, uint recordBytes) = ChangeArchiveFormat.Unpack(ChangeArchiveFormat.NumberAt(Read(ChangeArchiveFormat.RecordHeaderBytes).Span, 0));
+            (uint id, uint recordBytes) = ChangeArchiveFormat.Unpack(Read(ChangeArchiveFormat.RecordHeaderBytes).Span.FieldAt(0));
             if (recordBytes > TableView.MaxRecordBytes || !TryRestore(id, Read((int)recordBytes).Span))
             {
                 throw Invalid($"A record of {recordBytes} bytes does not fit table {id}. If a newer RaftStore wrote the file, use that version.");
@@ -87,9 +87,9 @@ public sealed class ChangeArchiveReader
         }
 
         ReadOnlySpan<byte> head = Read(ChangeArchiveFormat.ChangeBytes).Span;
-        (long revision, long timeMs) = (ChangeArchiveFormat.NumberAt(head, 0), ChangeArchiveFormat.NumberAt(head, 1));
-        (long version, long leaseId) = (ChangeArchiveFormat.NumberAt(head, 2), ChangeArchiveFormat.NumberAt(head, 3));
-        (uint keyBytes, uint valueBytes) = ChangeArchiveFormat.Unpack(ChangeArchiveFormat.NumberAt(head, 4));
+        (long revision, long timeMs) = (head.FieldAt(0), head.FieldAt(1));
+        (long version, long leaseId) = (head.FieldAt(2), head.FieldAt(3));
+        (uint keyBytes, uint valueBytes) = ChangeArchiveFormat.Unpack(head.FieldAt(4));
         (bool isAttributed, keyBytes) = (keyBytes >= ChangeArchiveFormat.AttributedFlag, keyBytes & ~ChangeArchiveFormat.AttributedFlag);
         if (revision < _revision || revision > Header.Revision || version < 0 || keyBytes is 0 or > HardLimits.MaxKeyBytes
             || valueBytes > HardLimits.MaxValueBytes)
@@ -115,8 +115,8 @@ public sealed class ChangeArchiveReader
                 Previous = Encoding.UTF8.GetString(record);
                 return true;
             case ChangeArchiveFormat.TableChangeId when record.Length == ChangeArchiveFormat.TableChangeBytes:
-                TableChanges.Add(new TableChange(ChangeArchiveFormat.NumberAt(record, 0), ChangeArchiveFormat.NumberAt(record, 1),
-                    ChangeArchiveFormat.NumberAt(record, 2), ChangeArchiveFormat.NumberAt(record, 3)));
+                TableChanges.Add(new TableChange(record.FieldAt(0), record.FieldAt(1),
+                    record.FieldAt(2), record.FieldAt(3)));
                 return TableChanges[^1].TimeMs is >= 0 and <= Attribution.MaxTimeMs;
             default:
                 return Tables.Find(id)?.TryRestore(record) == true;
@@ -127,7 +127,7 @@ public sealed class ChangeArchiveReader
     {
         ReadOnlySpan<byte> bytes = Read(ChangeArchiveFormat.LeaseBytes).Span;
         (long ttlMs, long kind, long owner) =
-            (ChangeArchiveFormat.NumberAt(bytes, 0), ChangeArchiveFormat.NumberAt(bytes, 1), ChangeArchiveFormat.NumberAt(bytes, 2));
+            (bytes.FieldAt(0), bytes.FieldAt(1), bytes.FieldAt(2));
         return (ttlMs == 0 || KvLease.IsTtl(ttlMs)) && kind is >= 0 and <= 2 && owner >= 0
             ? new KvLease(id, ttlMs, RenewedMs: 0, IsSingleKey: kind == 1) { IsSession = kind == 2, Owner = owner }
             : throw Invalid($"Lease {id} is impossible: a time to live of {ttlMs} ms, kind {kind}, owner {owner}.");

@@ -53,25 +53,25 @@ public static class ChangeArchiveWriter
         TableChange[] tableChanges = TableChangeLog.Since(view.TableChanges, header.AfterRevision);
         int records = (int)tables.Sum(table => table.Count) + tableChanges.Length + 1;
         target.Write(ChangeArchiveFormat.Magic);
-        ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(RulesVersionTable.FormatOf(view.Summary.Tables), records),
+        target.WriteFields(ChangeArchiveFormat.Pack(RulesVersionTable.FormatOf(view.Summary.Tables), records),
             header.AfterRevision, header.Revision, header.AppliedIndex, header.TimeMs, header.Keys, header.Changes);
         foreach (TableView table in tables)
         {
             foreach (ReadOnlyMemory<byte> record in table.Records())
             {
-                ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(table.Id, record.Length));
+                target.WriteFields(ChangeArchiveFormat.Pack(table.Id, record.Length));
                 target.Write(record.Span);
             }
         }
 
         foreach (TableChange change in tableChanges)
         {
-            ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.TableChangeId, ChangeArchiveFormat.TableChangeBytes),
+            target.WriteFields(ChangeArchiveFormat.Pack(ChangeArchiveFormat.TableChangeId, ChangeArchiveFormat.TableChangeBytes),
                 change.Index, change.Revision, change.TimeMs, change.ClusterTimeMs);
         }
 
         byte[] link = Encoding.UTF8.GetBytes(previous);
-        ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.LinkId, link.Length));
+        target.WriteFields(ChangeArchiveFormat.Pack(ChangeArchiveFormat.LinkId, link.Length));
         target.Write(link);
     }
 
@@ -80,16 +80,16 @@ public static class ChangeArchiveWriter
         long leaseId = change.Version == 0 ? 0 : change.Lease;
         Attribution attribution = change.Stamp.Attribution;
         uint keyBytes = (uint)change.Key.Length | (attribution.IsKnown ? ChangeArchiveFormat.AttributedFlag : 0);
-        ChangeArchiveFormat.WriteNumbers(target, change.ModRevision, timeMs, change.Version, leaseId, ChangeArchiveFormat.Pack(keyBytes, change.ValueLength));
+        target.WriteFields(change.ModRevision, timeMs, change.Version, leaseId, ChangeArchiveFormat.Pack(keyBytes, change.ValueLength));
         if (attribution.IsKnown)
         {
-            ChangeArchiveFormat.WriteNumbers(target, attribution.TimeMs, attribution.Account);
+            target.WriteFields(attribution.TimeMs, attribution.Account);
         }
 
         if (leaseId != 0)
         {
             KvLease? lease = leases.Find(leaseId);
-            ChangeArchiveFormat.WriteNumbers(target, lease?.TtlMs ?? 0, lease?.Kind ?? 0, lease?.Owner ?? 0);
+            target.WriteFields(lease?.TtlMs ?? 0, lease?.Kind ?? 0, lease?.Owner ?? 0);
         }
 
         target.Write(change.Key);

@@ -41,11 +41,9 @@ public sealed record AuthAccount(
 
     private protected override void WriteRest(IBufferWriter<byte> target)
     {
-        AuthCodec.Write(target, Number);
+        target.WriteFields(Number);
         AuthCodec.Write(target, Secret);
-        AuthCodec.Write(target, SecretRevision);
-        AuthCodec.Write(target, ExpiresMs);
-        AuthCodec.Write(target, Roles.Count);
+        target.WriteFields(SecretRevision, ExpiresMs, Roles.Count);
         foreach (string role in Roles)
         {
             AuthCodec.Write(target, role);

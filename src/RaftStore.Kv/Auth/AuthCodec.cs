@@ -12,15 +12,9 @@ internal ref struct AuthCodec(ReadOnlySpan<byte> source)
     /// <summary>True if everything was read, without an error.</summary>
     internal readonly bool IsAtEnd => _rest.IsEmpty && !_isBroken;
 
-    internal static void Write(IBufferWriter<byte> target, long number)
-    {
-        BinaryPrimitives.WriteInt64LittleEndian(target.GetSpan(sizeof(long)), number);
-        target.Advance(sizeof(long));
-    }
-
     internal static void Write(IBufferWriter<byte> target, ReadOnlySpan<byte> bytes)
     {
-        Write(target, (long)bytes.Length);
+        target.WriteFields(bytes.Length);
         target.Write(bytes);
     }
 

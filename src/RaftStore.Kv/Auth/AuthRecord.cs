@@ -35,7 +35,7 @@ public abstract record AuthRecord(string Name)
     internal byte[] ToRecord()
     {
         ArrayBufferWriter<byte> target = new(128);
-        AuthCodec.Write(target, (long)Kind);
+        target.WriteFields((long)Kind);
         AuthCodec.Write(target, Name);
         WriteRest(target);
         return target.WrittenSpan.ToArray();

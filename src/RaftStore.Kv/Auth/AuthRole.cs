@@ -31,12 +31,10 @@ public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissi
 
     private protected override void WriteRest(IBufferWriter<byte> target)
     {
-        AuthCodec.Write(target, (long)Admin);
-        AuthCodec.Write(target, Permissions.Count);
+        target.WriteFields((long)Admin, Permissions.Count);
         foreach (KeyPermission permission in Permissions)
         {
-            AuthCodec.Write(target, (long)permission.Access);
-            AuthCodec.Write(target, permission.Keys.End is null ? 0 : 1);
+            target.WriteFields((long)permission.Access, permission.Keys.End is null ? 0 : 1);
             AuthCodec.Write(target, permission.Keys.Start.Span);
             AuthCodec.Write(target, permission.Keys.End.GetValueOrDefault().Span);
         }

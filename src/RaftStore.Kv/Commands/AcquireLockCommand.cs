@@ -27,13 +27,13 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long TtlMs, bool Waits) : ICommand<AcquireLockCommand>, IKvCommand
 {
-    private const byte Kind = 12;
     private const int HeaderBytes = 32;
     private const byte WaitsFlag = 1;
     private const byte MustExistFlag = 2;
     private const byte HasValueFlag = 4;
 
-    static byte ICommand<AcquireLockCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 12;
 
     /// <summary>The id of the claim's lease; 0 to use the owner's lease, or else a new one.</summary>
     public long Lease { get; init; }
@@ -87,14 +87,14 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
 
         CommandLayout.WriteStart(command, Kind, (byte)flags);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Name.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), TtlMs);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(16), Lease);
+        command.AsSpan(8).WriteFields(TtlMs, Lease);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(24), owner.Length);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(28), ValueBytes);
         return command;
     }
 
-    static string? ICommand<AcquireLockCommand>.Read(ReadOnlySpan<byte> bytes, out AcquireLockCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out AcquireLockCommand command)
     {
         command = default;
         if (bytes.Length < HeaderBytes || bytes[2] > (WaitsFlag | MustExistFlag | HasValueFlag) || bytes[3] != 0)
@@ -108,7 +108,7 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         bool hasValue = (bytes[2] & HasValueFlag) != 0;
         if (HeaderBytes + nameBytes + ownerBytes + valueBytes != bytes.Length || (valueBytes > 0 && !hasValue))
         {
-            return FormattableString.Invariant($"the parts of a lock request do not add up to its {bytes.Length} bytes");
+            return $"the parts of a lock request do not add up to its {bytes.Length} bytes";
         }
 
         ReadOnlySpan<byte> owner = bytes.Slice(HeaderBytes + (int)nameBytes, (int)ownerBytes);

@@ -18,22 +18,17 @@ public readonly record struct BumpRevisionCommand(long Revision) : ICommand<Bump
     /// <summary>The highest target revision. Many JSON parsers keep only 53 bits of a number; this limit leaves half of that range for later writes.</summary>
     public const long MaxRevision = 1L << 52;
 
-    private const byte Kind = 21;
-
-    static byte ICommand<BumpRevisionCommand>.Kind => Kind;
-
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public static byte Kind => 21;
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, Revision);
 
-    static bool ICommand<BumpRevisionCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static string? ICommand<BumpRevisionCommand>.Read(ReadOnlySpan<byte> bytes, out BumpRevisionCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out BumpRevisionCommand command)
     {
         command = default;
         if (CommandLayout.CheckNumbers(bytes, 1) is { } error)
@@ -42,7 +37,7 @@ public readonly record struct BumpRevisionCommand(long Revision) : ICommand<Bump
         }
 
         command = new BumpRevisionCommand(CommandLayout.NumberAt(bytes, 0));
-        return command.Revision is > 0 and <= MaxRevision ? null : FormattableString.Invariant($"a bump names revision {command.Revision}");
+        return command.Revision is > 0 and <= MaxRevision ? null : $"a bump names revision {command.Revision}";
     }
 
     bool ICommand<BumpRevisionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);

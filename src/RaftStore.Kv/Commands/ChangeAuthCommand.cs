@@ -26,29 +26,21 @@ public sealed record AuthChange(long Revision, bool IsEnabled) : IKvCommand
     public IReadOnlyList<AuthRecord> Removals { get; init; } = [];
 
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
-
-    /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
     {
         ArrayBufferWriter<byte> command = new(256);
         CommandLayout.WriteStart(command.GetSpan(CommandLayout.StartBytes), ChangeAuthCommand.Kind);
         command.Advance(CommandLayout.StartBytes);
-        AuthCodec.Write(command, Revision);
-        AuthCodec.Write(command, IsEnabled ? 1 : 0);
-        AuthCodec.Write(command, Puts.Count);
+        command.WriteFields(Revision, IsEnabled ? 1 : 0, Puts.Count);
         foreach (AuthRecord record in Puts)
         {
             AuthCodec.Write(command, record.ToRecord());
         }
 
-        AuthCodec.Write(command, Removals.Count);
+        command.WriteFields(Removals.Count);
         foreach (AuthRecord record in Removals)
         {
-            AuthCodec.Write(command, (long)record.Kind);
+            command.WriteFields((long)record.Kind);
             AuthCodec.Write(command, record.Name);
         }
 
@@ -57,28 +49,15 @@ public sealed record AuthChange(long Revision, bool IsEnabled) : IKvCommand
 }
 
 /// <summary>Executes an <see cref="AuthChange"/>.</summary>
-internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
+internal readonly record struct ChangeAuthCommand(long Revision, bool IsEnabled, AuthRecord[] Puts, AuthRecordId[] Removals) : ICommand<ChangeAuthCommand>
 {
-    internal const byte Kind = 17;
-
-    private ChangeAuthCommand(long revision, bool isEnabled, AuthRecord[] puts, AuthRecordId[] removals) =>
-        (Revision, IsEnabled, Puts, Removals) = (revision, isEnabled, puts, removals);
-
-    static byte ICommand<ChangeAuthCommand>.Kind => Kind;
-
-    private long Revision { get; }
-
-    private bool IsEnabled { get; }
-
-    private AuthRecord[] Puts { get; }
-
-    private AuthRecordId[] Removals { get; }
+    public static byte Kind => 17;
 
     /// <remarks>Returns false, so that an operator can revoke permissions while disks are full. This command can add only a little data, because the number of
     /// users, roles and tokens is limited.</remarks>
-    static bool ICommand<ChangeAuthCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static string? ICommand<ChangeAuthCommand>.Read(ReadOnlySpan<byte> bytes, out ChangeAuthCommand command)
+    public static string? Read(ReadOnlySpan<byte> bytes, out ChangeAuthCommand command)
     {
         command = default;
         AuthCodec source = new(bytes[CommandLayout.StartBytes..]);

@@ -15,7 +15,7 @@ internal sealed class ChangedKeys(int expectedPuts)
         ChangedKeys keys = new(plan.Success.Length + plan.Failure.Length);
         keys.Add(plan, parent: null);
         return keys.FindConflict() is { } key
-            ? FormattableString.Invariant($"a transaction changes the key '{System.Text.Encoding.UTF8.GetString(key.Span[..Math.Min(key.Length, 100)])}' twice")
+            ? $"a transaction changes the key '{Encoding.UTF8.GetString(key.Span[..Math.Min(key.Length, 100)])}' twice"
             : null;
     }
 

@@ -20,26 +20,20 @@ public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, lo
     /// <summary>Maximum number of leases in one command.</summary>
     public const int MaxCount = RenewLeasesCommand.MaxCount;
 
-    private const byte Kind = 25;
-
-    static byte ICommand<CheckpointLeasesCommand>.Kind => Kind;
-
-    static bool ICommand<CheckpointLeasesCommand>.IsRequest => false;
+    /// <inheritdoc/>
+    public static byte Kind => 25;
 
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public static bool IsRequest => false;
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, [.. Leases.SelectMany(lease => new[] { lease.Id, lease.AgeMs })]);
 
-    static bool ICommand<CheckpointLeasesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static string? ICommand<CheckpointLeasesCommand>.Check(ReadOnlySpan<byte> bytes) => Check(bytes);
-
-    static string? ICommand<CheckpointLeasesCommand>.Read(ReadOnlySpan<byte> bytes, out CheckpointLeasesCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out CheckpointLeasesCommand command)
     {
         string? error = Check(bytes);
         var leases = new (long Id, long AgeMs)[error is null ? CountOf(bytes) : 0];
@@ -71,11 +65,12 @@ public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, lo
 
     private static int CountOf(ReadOnlySpan<byte> bytes) => ((bytes.Length / sizeof(long)) - 1) / 2;
 
-    private static string? Check(ReadOnlySpan<byte> bytes)
+    /// <inheritdoc/>
+    public static string? Check(ReadOnlySpan<byte> bytes)
     {
         int count = CountOf(bytes);
         string? error = count is >= 1 and <= MaxCount ? CommandLayout.CheckNumbers(bytes, 2 * count)
-            : FormattableString.Invariant($"a checkpoint of {bytes.Length} bytes has no lease, or more than {MaxCount}");
+            : $"a checkpoint of {bytes.Length} bytes has no lease, or more than {MaxCount}";
         for (int i = 0; i < count && error is null; i++)
         {
             error = CommandLayout.NumberAt(bytes, (2 * i) + 1) is < -KvLease.MinTtlMs or > KvLease.MaxTtlMs ? "a renewal has an impossible age" : null;

@@ -18,7 +18,7 @@ internal static class CommandLayout
 
     private const int NumberCountAt = 4;
 
-    /// <summary>The offset of the first number in a command that consists only of numbers.</summary>
+    /// <summary>The offset of the first number in a command that begins with numbers.</summary>
     private const int NumbersAt = 8;
 
     /// <summary>Encodes a command that consists of numbers.</summary>
@@ -27,11 +27,7 @@ internal static class CommandLayout
         byte[] command = new byte[NumbersAt + (sizeof(long) * numbers.Length)];
         WriteStart(command, kind);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(NumberCountAt), numbers.Length);
-        for (int i = 0; i < numbers.Length; i++)
-        {
-            BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(NumbersAt + (sizeof(long) * i)), numbers[i]);
-        }
-
+        command.AsSpan(NumbersAt).WriteFields(numbers);
         return command;
     }
 
@@ -41,11 +37,31 @@ internal static class CommandLayout
         bytes.Length == NumbersAt + (sizeof(long) * count) && (bytes[2] & ~knownFlags) == 0 && bytes[3] == 0
         && BinaryPrimitives.ReadUInt32LittleEndian(bytes[NumberCountAt..]) == count
             ? null
-            : FormattableString.Invariant($"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} are not a command of kind {bytes[0]}");
+            : $"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} are not a command of kind {bytes[0]}";
 
-    /// <summary>Reads one number from a command that has passed <see cref="CheckNumbers"/>.</summary>
-    internal static long NumberAt(ReadOnlySpan<byte> bytes, int position) =>
-        BinaryPrimitives.ReadInt64LittleEndian(bytes[(NumbersAt + (sizeof(long) * position))..]);
+    /// <summary>Reads one number from a command that has passed <see cref="CheckNumbers"/> or <see cref="ReadKeyed"/>.</summary>
+    internal static long NumberAt(ReadOnlySpan<byte> bytes, int position) => bytes[NumbersAt..].FieldAt(position);
+
+    /// <summary>Encodes a command that consists of the length of a key, numbers, and that key. The key may also be a prefix, or a lock's name.</summary>
+    internal static byte[] EncodeKeyed(byte kind, ReadOnlySpan<byte> key, params ReadOnlySpan<long> numbers)
+    {
+        byte[] command = [.. EncodeNumbers(kind, numbers), .. key];
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(KeyBytesAt), key.Length);
+        return command;
+    }
+
+    /// <summary>Checks a command that <see cref="EncodeKeyed"/> wrote with <c>count</c> numbers.</summary>
+    /// <returns>A copy of its key; null if the command is malformed.</returns>
+    internal static byte[]? ReadKeyed(ReadOnlySpan<byte> bytes, int count)
+    {
+        int keyBytes = bytes.Length - NumbersAt - (sizeof(long) * count);
+        if (keyBytes < 0 || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[KeyBytesAt..]) != keyBytes)
+        {
+            return null;
+        }
+
+        return bytes[^keyBytes..].ToArray();
+    }
 
     internal static void WriteStart(Span<byte> target, byte kind, byte flags = 0)
     {
@@ -61,7 +77,7 @@ internal static class CommandLayout
     {
         if (!condition.IsWellFormed)
         {
-            throw new ArgumentException(FormattableString.Invariant($"Condition {condition.Kind} cannot have revision {condition.Revision}."),
+            throw new ArgumentException($"Condition {condition.Kind} cannot have revision {condition.Revision}.",
                 nameof(condition));
         }
 
@@ -82,19 +98,19 @@ internal static class CommandLayout
         condition = default;
         if (bytes.Length < headerBytes)
         {
-            return FormattableString.Invariant($"{bytes.Length} bytes are too few for a command of kind {bytes[0]}");
+            return $"{bytes.Length} bytes are too few for a command of kind {bytes[0]}";
         }
 
         if ((bytes[2] & ~knownFlags) != 0)
         {
-            return FormattableString.Invariant($"flags {bytes[2]} of command kind {bytes[0]} are not known to this version");
+            return $"flags {bytes[2]} of command kind {bytes[0]} are not known to this version";
         }
 
         keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[KeyBytesAt..]);
         condition = new KvCondition((KvConditionKind)bytes[3], BinaryPrimitives.ReadInt64LittleEndian(bytes[ConditionRevisionAt..]));
         return condition.IsWellFormed
             ? null
-            : FormattableString.Invariant($"condition {bytes[3]} with revision {condition.Revision} of command kind {bytes[0]} is not known to this version");
+            : $"condition {bytes[3]} with revision {condition.Revision} of command kind {bytes[0]} is not known to this version";
     }
 
     /// <summary>Decodes a command if its kind is <c>TCommand</c>. The command must be a no-op, or have passed <see cref="KvCommand.Check"/>.</summary>
@@ -111,7 +127,7 @@ internal static class CommandLayout
         if (!KvCommand.IsKeyLength(key.Length))
         {
             throw new ArgumentOutOfRangeException(nameof(key),
-                FormattableString.Invariant($"A key must have 1 to {HardLimits.MaxKeyBytes} bytes, not {key.Length}."));
+                $"A key must have 1 to {HardLimits.MaxKeyBytes} bytes, not {key.Length}.");
         }
     }
 }

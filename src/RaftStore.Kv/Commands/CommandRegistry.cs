@@ -36,17 +36,17 @@ internal static class CommandRegistry
     {
         if (command.Length < CommandLayout.StartBytes)
         {
-            return FormattableString.Invariant($"{command.Length} bytes are too few for a command");
+            return $"{command.Length} bytes are too few for a command";
         }
 
         if (command[1] != CommandLayout.Format)
         {
-            return FormattableString.Invariant($"format {command[1]} of command kind {command[0]} is not known to this version");
+            return $"format {command[1]} of command kind {command[0]} is not known to this version";
         }
 
         return Find(command) is { } kind
             ? kind.Check(command)
-            : FormattableString.Invariant($"command kind {command[0]} is not known to this version");
+            : $"command kind {command[0]} is not known to this version";
     }
 
     /// <summary>The kind of a command; null if the command is empty or its kind is unknown to this build.</summary>

@@ -12,27 +12,11 @@ namespace RaftStore.Kv.Commands;
 ///  8  i64  the revision; at least 0
 /// </code>
 /// </remarks>
-public readonly ref struct CompactCommand : ICommand<CompactCommand>, IKvCommand
+/// <param name="Revision">The new oldest readable revision; at least 0.</param>
+public readonly record struct CompactCommand(long Revision) : ICommand<CompactCommand>, IKvCommand
 {
-    private const byte Kind = 4;
-
-    private const int RevisionAt = 8;
-
-    private const int CommandBytes = 16;
-
-    /// <summary>Builds a command that compacts up to a revision, which must be at least 0.</summary>
-    public CompactCommand(long revision) => Revision = revision;
-
-    static byte ICommand<CompactCommand>.Kind => Kind;
-
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
-
-    /// <summary>The new oldest readable revision.</summary>
-    internal long Revision { get; }
+    public static byte Kind => 4;
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => Encode(Revision);
@@ -43,24 +27,23 @@ public readonly ref struct CompactCommand : ICommand<CompactCommand>, IKvCommand
     public static byte[] Encode(long revision)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(revision);
-        byte[] command = new byte[CommandBytes];
-        CommandLayout.WriteStart(command, Kind);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(RevisionAt), revision);
-        return command;
+        return CommandLayout.EncodeKeyed(Kind, key: [], revision);
     }
 
-    static bool ICommand<CompactCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static string? ICommand<CompactCommand>.Read(ReadOnlySpan<byte> bytes, out CompactCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out CompactCommand command)
     {
         command = default;
-        if (bytes.Length != CommandBytes || bytes[2..RevisionAt].ContainsAnyExcept((byte)0))
+        if (CommandLayout.ReadKeyed(bytes, 1) is not [])
         {
-            return FormattableString.Invariant($"a compaction of {bytes.Length} bytes, flags {bytes[2]} and condition {bytes[3]} is not known to this version");
+            return $"a compaction of {bytes.Length} bytes, flags {bytes[2]} and condition {bytes[3]} is not known to this version";
         }
 
-        command = new CompactCommand(BinaryPrimitives.ReadInt64LittleEndian(bytes[RevisionAt..]));
-        return command.Revision < 0 ? FormattableString.Invariant($"a compaction names revision {command.Revision}") : null;
+        command = new CompactCommand(CommandLayout.NumberAt(bytes, 0));
+        return command.Revision < 0 ? $"a compaction names revision {command.Revision}" : null;
     }
 
     bool ICommand<CompactCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);

@@ -15,8 +15,6 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
 {
-    private const byte Kind = 2;
-
     private const int HeaderBytes = 16;
 
     /// <summary>Creates a delete.</summary>
@@ -30,9 +28,11 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
         WantsPrevious = wantsPrevious;
     }
 
-    static byte ICommand<DeleteCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 2;
 
-    static bool ICommand<DeleteCommand>.IsOperation => true;
+    /// <inheritdoc/>
+    public static bool IsOperation => true;
 
     /// <inheritdoc/>
     public bool HasValidKeys => KvCommand.IsKeyLength(Key.Length);
@@ -61,9 +61,11 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
         return command;
     }
 
-    static bool ICommand<DeleteCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static string? ICommand<DeleteCommand>.Read(ReadOnlySpan<byte> bytes, out DeleteCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out DeleteCommand command)
     {
         command = default;
         string? error = CommandLayout.ReadKeyWrite(bytes, HeaderBytes, CommandLayout.WantsPreviousFlag, out long keyBytes, out KvCondition condition);
@@ -75,14 +77,15 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
         ReadOnlySpan<byte> rest = bytes[HeaderBytes..];
         if (keyBytes == 0 || keyBytes != rest.Length)
         {
-            return FormattableString.Invariant($"a delete claims a key of {keyBytes} bytes, but {rest.Length} bytes follow");
+            return $"a delete claims a key of {keyBytes} bytes, but {rest.Length} bytes follow";
         }
 
         command = new DeleteCommand(rest, condition, wantsPrevious: bytes[2] != 0);
         return null;
     }
 
-    static bool ICommand<DeleteCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & CommandLayout.WantsPreviousFlag) != 0;
+    /// <inheritdoc/>
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & CommandLayout.WantsPreviousFlag) != 0;
 
     bool ICommand<DeleteCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
         permissions.MayWrite(Key) && (!(WantsPrevious || Condition.Kind != KvConditionKind.None) || permissions.MayRead(Key));

@@ -17,8 +17,6 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IKvCommand
 {
-    private const byte Kind = 3;
-
     private const byte HasEndFlag = 1;
 
     private const byte WantsPreviousFlag = 2;
@@ -43,9 +41,11 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         HasEnd = hasEnd;
     }
 
-    static byte ICommand<DeleteRangeCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 3;
 
-    static bool ICommand<DeleteRangeCommand>.IsOperation => true;
+    /// <inheritdoc/>
+    public static bool IsOperation => true;
 
     /// <inheritdoc/>
     public bool HasValidKeys => Start.Length <= HardLimits.MaxKeyBytes && End.Length <= HardLimits.MaxKeyBytes;
@@ -74,16 +74,19 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => ToBytes();
 
-    static bool ICommand<DeleteRangeCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
+    /// <inheritdoc/>
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
-    static bool ICommand<DeleteRangeCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static string? ICommand<DeleteRangeCommand>.Read(ReadOnlySpan<byte> bytes, out DeleteRangeCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out DeleteRangeCommand command)
     {
         command = default;
         if (bytes.Length < HeaderBytes || bytes[2] > (HasEndFlag | WantsPreviousFlag) || bytes[3] != 0)
         {
-            return FormattableString.Invariant($"a range delete of {bytes.Length} bytes has flags {bytes[2]} and condition {bytes[3]}");
+            return $"a range delete of {bytes.Length} bytes has flags {bytes[2]} and condition {bytes[3]}";
         }
 
         long startBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[StartBytesAt..]);
@@ -92,7 +95,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         bool hasEnd = (bytes[2] & HasEndFlag) != 0;
         if (startBytes + endBytes != rest.Length || (!hasEnd && endBytes != 0))
         {
-            return FormattableString.Invariant($"a range delete claims a start of {startBytes} and an end of {endBytes} bytes, but {rest.Length} bytes follow");
+            return $"a range delete claims a start of {startBytes} and an end of {endBytes} bytes, but {rest.Length} bytes follow";
         }
 
         command = new DeleteRangeCommand(rest[..(int)startBytes], rest[(int)startBytes..], hasEnd, (bytes[2] & WantsPreviousFlag) != 0);

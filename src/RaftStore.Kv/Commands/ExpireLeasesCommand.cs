@@ -28,24 +28,23 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     /// milliseconds.</summary>
     public const int MaxWork = 1000;
 
-    static byte ICommand<ExpireLeasesCommand>.Kind => 11;
-
-    static bool ICommand<ExpireLeasesCommand>.IsRequest => false;
+    /// <inheritdoc/>
+    public static byte Kind => 11;
 
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
+    public static bool IsRequest => false;
 
     /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, Term, Work, CutoffMs);
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(11, Term, Work, CutoffMs);
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static bool ICommand<ExpireLeasesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    /// <inheritdoc/>
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
-    static bool ICommand<ExpireLeasesCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
-
-    static string? ICommand<ExpireLeasesCommand>.Read(ReadOnlySpan<byte> bytes, out ExpireLeasesCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out ExpireLeasesCommand command)
     {
         command = default;
         if (CommandLayout.CheckNumbers(bytes, 3) is { } error)

@@ -24,23 +24,19 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
 
     private const byte SessionFlag = 1;
 
-    static byte ICommand<GrantLeaseCommand>.Kind => 8;
-
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public static byte Kind => 8;
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
     {
-        byte[] command = CommandLayout.EncodeNumbers(8, Id, TtlMs);
+        byte[] command = CommandLayout.EncodeNumbers(Kind, Id, TtlMs);
         command[2] = IsSession ? SessionFlag : default;
         return command;
     }
 
-    static string? ICommand<GrantLeaseCommand>.Read(ReadOnlySpan<byte> bytes, out GrantLeaseCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out GrantLeaseCommand command)
     {
         command = default;
         if (CommandLayout.CheckNumbers(bytes, 2, SessionFlag) is { } error)
@@ -51,7 +47,7 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
         command = new GrantLeaseCommand(CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1), bytes[2] == SessionFlag);
         return KvLease.IsTtl(command.TtlMs)
             ? null
-            : FormattableString.Invariant($"a lease cannot have a time to live of {command.TtlMs} ms");
+            : $"a lease cannot have a time to live of {command.TtlMs} ms";
     }
 
     bool ICommand<GrantLeaseCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.IsAuthenticated;

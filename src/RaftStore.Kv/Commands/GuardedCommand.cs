@@ -18,7 +18,6 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
 {
-    private const byte Kind = 15;
     private const byte AccountFlag = 1;
     private const byte OnceFlag = 2;
     private const byte FenceFlag = 4;
@@ -26,7 +25,8 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     /// <summary>The number and the length that come before the text of an idempotency key or a fence.</summary>
     private const int FieldBytes = sizeof(long) + sizeof(ushort);
 
-    static byte ICommand<GuardedCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 15;
 
     /// <summary>The caller's account; 0 if the caller is anonymous.</summary>
     internal long Account { get; private init; }
@@ -84,19 +84,22 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         return guarded;
     }
 
-    static bool ICommand<GuardedCommand>.MayGrow(ReadOnlySpan<byte> bytes) => !TryRead(bytes, out GuardedCommand command) || KvCommand.MayGrow(command.Inner);
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => !TryRead(bytes, out GuardedCommand command) || KvCommand.MayGrow(command.Inner);
 
-    static bool ICommand<GuardedCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) =>
+    /// <inheritdoc/>
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) =>
         TryRead(bytes, out GuardedCommand command) && KvCommand.MayBeExpensive(command.Inner);
 
-    static string? ICommand<GuardedCommand>.Read(ReadOnlySpan<byte> bytes, out GuardedCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out GuardedCommand command)
     {
         if (!TryRead(bytes, out command))
         {
             return "a command has a malformed account, idempotency key or fence";
         }
 
-        return command.Inner is [Kind, ..] ? "a command has two headers" : KvCommand.CheckRequest(command.Inner);
+        return command.Inner.StartsWith(Kind) ? "a command has two headers" : KvCommand.CheckRequest(command.Inner);
     }
 
     /// <remarks>When the entry is applied, these are not yet the account's permissions, so <c>Apply</c> checks those itself.</remarks>

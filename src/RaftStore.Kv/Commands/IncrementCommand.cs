@@ -22,13 +22,11 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct IncrementCommand(byte[] Key, long Amount, long InitialTtlMs) : ICommand<IncrementCommand>, IKvCommand
 {
-    private const byte Kind = 26;
-    private const int HeaderBytes = 24;
-
     /// <summary>A longer value is not read. A number has at most 20 characters, and may have some white space around it.</summary>
     private const int MaxNumberBytes = 64;
 
-    static byte ICommand<IncrementCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 26;
 
     /// <inheritdoc/>
     public bool HasValidKeys => KvCommand.IsKeyLength(Key.Length);
@@ -37,27 +35,20 @@ public readonly record struct IncrementCommand(byte[] Key, long Amount, long Ini
     public int ValueBytes => 1;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode()
-    {
-        byte[] command = [.. new byte[HeaderBytes], .. Key];
-        CommandLayout.WriteStart(command, Kind);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Key.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), Amount);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(16), InitialTtlMs);
-        return command;
-    }
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeKeyed(Kind, Key, Amount, InitialTtlMs);
 
-    static string? ICommand<IncrementCommand>.Read(ReadOnlySpan<byte> bytes, out IncrementCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out IncrementCommand command)
     {
         command = default;
-        if (bytes.Length <= HeaderBytes || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != bytes.Length - HeaderBytes)
+        if (CommandLayout.ReadKeyed(bytes, 2) is not { Length: > 0 } key)
         {
             return "an increment names no valid key";
         }
 
-        long amount = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
-        long ttlMs = BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]);
-        command = new IncrementCommand(bytes[HeaderBytes..].ToArray(), amount, ttlMs);
+        long amount = CommandLayout.NumberAt(bytes, 0);
+        long ttlMs = CommandLayout.NumberAt(bytes, 1);
+        command = new IncrementCommand(key, amount, ttlMs);
         return ttlMs == 0 || KvLease.IsTtl(ttlMs) ? null : "an increment has no valid time to live";
     }
 

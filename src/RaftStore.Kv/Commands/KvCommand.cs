@@ -18,7 +18,7 @@ public static class KvCommand
     /// <returns>The error, or null if the command may be proposed.</returns>
     public static string? CheckRequest(ReadOnlySpan<byte> command) =>
         Check(command)
-        ?? (CommandRegistry.Find(command)!.IsRequest ? null : FormattableString.Invariant($"command kind {command[0]} cannot come from a client"));
+        ?? (CommandRegistry.Find(command)!.IsRequest ? null : $"command kind {command[0]} cannot come from a client");
 
     /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>. This method skips the checks that depend on the state.</summary>
     public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) =>

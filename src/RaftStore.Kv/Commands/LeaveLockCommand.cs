@@ -20,41 +20,30 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct LeaveLockCommand(ReadOnlyMemory<byte> Key, long Token, long Request) : ICommand<LeaveLockCommand>, IKvCommand
 {
-    private const byte Kind = 13;
-    private const int HeaderBytes = 24;
-
-    static byte ICommand<LeaveLockCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 13;
 
     /// <inheritdoc/>
     public bool HasValidKeys => KvCommand.IsKeyLength(Key.Length);
 
     /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeKeyed(Kind, Key.Span, Token, Request);
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode()
-    {
-        byte[] command = [.. new byte[HeaderBytes], .. Key.Span];
-        CommandLayout.WriteStart(command, Kind);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Key.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), Token);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(16), Request);
-        return command;
-    }
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static bool ICommand<LeaveLockCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
-
-    static string? ICommand<LeaveLockCommand>.Read(ReadOnlySpan<byte> bytes, out LeaveLockCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out LeaveLockCommand command)
     {
         command = default;
-        if (bytes.Length <= HeaderBytes || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != bytes.Length - HeaderBytes)
+        if (CommandLayout.ReadKeyed(bytes, 2) is not { Length: > 0 } key)
         {
             return "a request that leaves a lock names no valid key";
         }
 
-        long token = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
-        long request = BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]);
-        command = new LeaveLockCommand(bytes[HeaderBytes..].ToArray(), token, request);
+        long token = CommandLayout.NumberAt(bytes, 0);
+        long request = CommandLayout.NumberAt(bytes, 1);
+        command = new LeaveLockCommand(key, token, request);
         return null;
     }
 

@@ -26,24 +26,21 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
     /// <summary>Beyond <see cref="LoginTable.GuaranteedCount"/> for each user, all logins together may take the quota divided by this.</summary>
     private const int QuotaDivisor = 8;
 
-    static byte ICommand<LoginCommand>.Kind => 18;
-
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public static byte Kind => 18;
 
     /// <summary>Extends a login, if it still exists.</summary>
     public static LoginCommand Extend(LoginSession login) => new(login, NowMs: 0);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(
-        18, unchecked((long)(ulong)Login.Hash), unchecked((long)(ulong)(Login.Hash >> 64)), Login.Account, Login.SecretRevision, Login.ExpiresMs, NowMs);
+        Kind, unchecked((long)(ulong)Login.Hash), unchecked((long)(ulong)(Login.Hash >> 64)), Login.Account, Login.SecretRevision, Login.ExpiresMs, NowMs);
 
-    static bool ICommand<LoginCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static string? ICommand<LoginCommand>.Read(ReadOnlySpan<byte> bytes, out LoginCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out LoginCommand command)
     {
         command = default;
         if (CommandLayout.CheckNumbers(bytes, 6) is { } error)

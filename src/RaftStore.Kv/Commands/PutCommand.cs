@@ -23,8 +23,6 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>The length of a put without its key, value and lease.</summary>
     public const int HeaderBytes = 20;
 
-    private const byte Kind = 1;
-
     private const int ValueBytesAt = 16;
 
     private const int LeaseShift = 1;
@@ -49,9 +47,11 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         Lease = lease;
     }
 
-    static byte ICommand<PutCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 1;
 
-    static bool ICommand<PutCommand>.IsOperation => true;
+    /// <inheritdoc/>
+    public static bool IsOperation => true;
 
     /// <inheritdoc/>
     public bool HasValidKeys => KvCommand.IsKeyLength(Key.Length);
@@ -108,7 +108,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         ArgumentOutOfRangeException.ThrowIfGreaterThan(value.Length, HardLimits.MaxValueBytes);
         if (!lease.IsWellFormed)
         {
-            throw new ArgumentException(FormattableString.Invariant($"{lease} is not a lease that a key can have."), nameof(lease));
+            throw new ArgumentException($"{lease} is not a lease that a key can have.", nameof(lease));
         }
 
         int keyAt = HeaderBytes + lease.EncodedBytes;
@@ -126,7 +126,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         return command;
     }
 
-    static string? ICommand<PutCommand>.Read(ReadOnlySpan<byte> bytes, out PutCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out PutCommand command)
     {
         command = default;
         const byte flags = CommandLayout.WantsPreviousFlag | LeaseFlags | KeepsValueFlag;
@@ -146,7 +147,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         bool keepsValue = (bytes[2] & KeepsValueFlag) != 0;
         if (keyBytes == 0 || keyBytes + valueBytes != rest.Length || (keepsValue && valueBytes > 0))
         {
-            return FormattableString.Invariant($"a put claims a key of {keyBytes} bytes and a value of {valueBytes}, but {rest.Length} bytes follow");
+            return $"a put claims a key of {keyBytes} bytes and a value of {valueBytes}, but {rest.Length} bytes follow";
         }
 
         command = new PutCommand(rest[..(int)keyBytes], rest[(int)keyBytes..], condition, (bytes[2] & CommandLayout.WantsPreviousFlag) != 0, lease)
@@ -160,7 +161,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     internal static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> command) => CommandLayout.TryRead(command.Span, out PutCommand put)
         ? command.Slice(command.Length - put.Value.Length - put.Key.Length, put.Key.Length) : default;
 
-    static bool ICommand<PutCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
+    /// <inheritdoc/>
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => (bytes[2] & (KeepsValueFlag | CommandLayout.WantsPreviousFlag)) != 0;
 
     bool ICommand<PutCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
     {

@@ -7,23 +7,19 @@ namespace RaftStore.Kv.Commands;
 /// <remarks>The result has one part per item. A read reuses the result's <c>Deleted</c> field for the number of keys in the range. The <c>Version</c> field is
 /// reused as a flag: 1 means that the query's limit left out some items. If the read is deferred, the result holds the query in <see cref="KvResult.Deferred"/>
 /// instead of the items and the count. See <see cref="RangeQueryCodec"/> for the encoding.</remarks>
-internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
+internal readonly record struct ReadRangeCommand(RangeQuery Query) : ICommand<ReadRangeCommand>
 {
-    private ReadRangeCommand(RangeQuery query) => Query = query;
+    public static byte Kind => RangeQueryCodec.Kind;
 
-    static byte ICommand<ReadRangeCommand>.Kind => RangeQueryCodec.Kind;
+    public static bool IsOperation => true;
 
-    static bool ICommand<ReadRangeCommand>.IsOperation => true;
+    public static bool IsRequest => false;
 
-    static bool ICommand<ReadRangeCommand>.IsRequest => false;
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    internal RangeQuery Query { get; }
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
-    static bool ICommand<ReadRangeCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
-
-    static bool ICommand<ReadRangeCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
-
-    static string? ICommand<ReadRangeCommand>.Read(ReadOnlySpan<byte> bytes, out ReadRangeCommand command)
+    public static string? Read(ReadOnlySpan<byte> bytes, out ReadRangeCommand command)
     {
         string? error = RangeQueryCodec.Read(bytes, out RangeQuery query);
         command = new ReadRangeCommand(query);

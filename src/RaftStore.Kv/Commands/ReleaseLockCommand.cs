@@ -18,40 +18,28 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct ReleaseLockCommand(byte[] Name, long Token) : ICommand<ReleaseLockCommand>, IKvCommand
 {
-    private const byte Kind = 14;
-    private const int HeaderBytes = 16;
-
-    static byte ICommand<ReleaseLockCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 14;
 
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeKeyed(Kind, Name, Token);
 
     /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode()
-    {
-        byte[] command = [.. new byte[HeaderBytes], .. Name];
-        CommandLayout.WriteStart(command, Kind);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Name.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), Token);
-        return command;
-    }
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
-    static bool ICommand<ReleaseLockCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
-
-    static bool ICommand<ReleaseLockCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
-
-    static string? ICommand<ReleaseLockCommand>.Read(ReadOnlySpan<byte> bytes, out ReleaseLockCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out ReleaseLockCommand command)
     {
         command = default;
-        if (bytes.Length < HeaderBytes || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != bytes.Length - HeaderBytes)
+        if (CommandLayout.ReadKeyed(bytes, 1) is not { } name)
         {
             return "a release names no valid lock";
         }
 
-        command = new ReleaseLockCommand(bytes[HeaderBytes..].ToArray(), BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]));
+        command = new ReleaseLockCommand(name, CommandLayout.NumberAt(bytes, 0));
         return command.Token > 0 ? null : "a release has no token";
     }
 

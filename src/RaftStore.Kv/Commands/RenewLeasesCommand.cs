@@ -19,26 +19,23 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
     /// <summary>Maximum number of leases in one command. Renewing this many leases takes a few milliseconds.</summary>
     public const int MaxCount = 1000;
 
-    static byte ICommand<RenewLeasesCommand>.Kind => 9;
+    /// <inheritdoc/>
+    public static byte Kind => 9;
 
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, Ids);
 
     /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(9, Ids);
-
-    static bool ICommand<RenewLeasesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
-
-    static string? ICommand<RenewLeasesCommand>.Read(ReadOnlySpan<byte> bytes, out RenewLeasesCommand command)
+    public static string? Read(ReadOnlySpan<byte> bytes, out RenewLeasesCommand command)
     {
         int count = (bytes.Length / sizeof(long)) - 1;
         command = default;
         if (count is < 1 or > MaxCount)
         {
-            return FormattableString.Invariant($"a command of {bytes.Length} bytes renews no lease, or more than {MaxCount}");
+            return $"a command of {bytes.Length} bytes renews no lease, or more than {MaxCount}";
         }
 
         if (CommandLayout.CheckNumbers(bytes, count) is { } error)

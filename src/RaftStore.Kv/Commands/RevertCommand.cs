@@ -22,19 +22,14 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To, long UnchangedSince = long.MaxValue) : ICommand<RevertCommand>, IKvCommand
 {
-    private const byte Kind = 24;
-    private const int HeaderBytes = 24;
-
     /// <summary>Copying and hashing this many bytes takes about as long as writing a small version.</summary>
     private const int BytesPerStep = 16 << 10;
 
-    static byte ICommand<RevertCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 24;
 
     /// <inheritdoc/>
     public bool HasValidKeys => Prefix.Length <= HardLimits.MaxKeyBytes;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
 
     internal KeyRange Range => KeyRange.Prefix(Prefix);
 
@@ -43,26 +38,27 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
     {
-        byte[] command = [.. new byte[HeaderBytes], .. Prefix.Span];
-        CommandLayout.WriteStart(command, Kind);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Prefix.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), To);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(16), UnchangedSince);
-        return IsValid ? command : throw new ArgumentException("The revert's prefix is too long, or a revision is out of range.");
-    }
-
-    static bool ICommand<RevertCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
-
-    static string? ICommand<RevertCommand>.Read(ReadOnlySpan<byte> bytes, out RevertCommand command)
-    {
-        command = default;
-        if (bytes.Length < HeaderBytes || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != bytes.Length - HeaderBytes)
+        if (!IsValid)
         {
-            return FormattableString.Invariant($"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} do not revert a prefix");
+            throw new ArgumentException("The revert's prefix is too long, or a revision is out of range.");
         }
 
-        command = new RevertCommand(
-            bytes[HeaderBytes..].ToArray(), BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]), BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]));
+        return CommandLayout.EncodeKeyed(Kind, Prefix.Span, To, UnchangedSince);
+    }
+
+    /// <inheritdoc/>
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
+
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out RevertCommand command)
+    {
+        command = default;
+        if (CommandLayout.ReadKeyed(bytes, 2) is not { } prefix)
+        {
+            return $"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} do not revert a prefix";
+        }
+
+        command = new RevertCommand(prefix, CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1));
         return command.IsValid ? null : "a revert's prefix is too long, or its revision is out of range";
     }
 

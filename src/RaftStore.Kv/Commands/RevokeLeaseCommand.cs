@@ -17,22 +17,20 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLeaseCommand>, IKvCommand
 {
-    static byte ICommand<RevokeLeaseCommand>.Kind => 10;
+    /// <inheritdoc/>
+    public static byte Kind => 10;
 
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, Id);
 
     /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(10, Id);
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
-    static bool ICommand<RevokeLeaseCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
-
-    static bool ICommand<RevokeLeaseCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
-
-    static string? ICommand<RevokeLeaseCommand>.Read(ReadOnlySpan<byte> bytes, out RevokeLeaseCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out RevokeLeaseCommand command)
     {
         command = default;
         if (CommandLayout.CheckNumbers(bytes, 1) is { } error)

@@ -19,24 +19,20 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct SetClockCommand(long TimeMs, long? IdleMs = null) : ICommand<SetClockCommand>, IKvCommand
 {
-    private const byte Kind = 23;
-
-    static byte ICommand<SetClockCommand>.Kind => Kind;
-
-    static bool ICommand<SetClockCommand>.IsRequest => false;
+    /// <inheritdoc/>
+    public static byte Kind => 23;
 
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public static bool IsRequest => false;
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, IdleMs ?? -1, TimeMs);
 
-    static bool ICommand<SetClockCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static string? ICommand<SetClockCommand>.Read(ReadOnlySpan<byte> bytes, out SetClockCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out SetClockCommand command)
     {
         command = default;
         if (CommandLayout.CheckNumbers(bytes, 2) is { } error)

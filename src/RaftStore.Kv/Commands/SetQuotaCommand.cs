@@ -21,29 +21,23 @@ namespace RaftStore.Kv.Commands;
 public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long MaxBytes = KvLimits.None, long MaxKeys = KvLimits.None)
     : ICommand<SetQuotaCommand>, IKvCommand
 {
-    internal const byte Kind = 22;
-
-    private const int HeaderBytes = 24;
-
-    static byte ICommand<SetQuotaCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 22;
 
     /// <inheritdoc/>
     public bool HasValidKeys => Prefix.Length <= PrefixQuota.MaxPrefixBytes;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
 
     private PrefixQuota Limits => new(Prefix, MaxBytes, MaxKeys);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
     {
-        byte[] command = [.. new byte[HeaderBytes], .. Prefix.Span];
-        CommandLayout.WriteStart(command, Kind);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Prefix.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), MaxBytes);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(16), MaxKeys);
-        return Limits.IsValid ? command : throw new ArgumentException("The quota's prefix is too long, or a limit is out of range.");
+        if (!Limits.IsValid)
+        {
+            throw new ArgumentException("The quota's prefix is too long, or a limit is out of range.");
+        }
+
+        return CommandLayout.EncodeKeyed(Kind, Prefix.Span, MaxBytes, MaxKeys);
     }
 
     /// <summary>Sets or removes the quota lazily, one step per yield. A new quota's initial usage is computed by scanning the prefix, a few keys per
@@ -64,20 +58,21 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
 
     /// <remarks>Returns false, so that an administrator can set quotas while the store is full. This command can add only a little data, because the number of
     /// quotas is limited.</remarks>
-    static bool ICommand<SetQuotaCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static bool ICommand<SetQuotaCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
+    /// <inheritdoc/>
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
-    static string? ICommand<SetQuotaCommand>.Read(ReadOnlySpan<byte> bytes, out SetQuotaCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out SetQuotaCommand command)
     {
         command = default;
-        if (bytes.Length < HeaderBytes || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != bytes.Length - HeaderBytes)
+        if (CommandLayout.ReadKeyed(bytes, 2) is not { } prefix)
         {
-            return FormattableString.Invariant($"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} do not set a quota");
+            return $"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} do not set a quota";
         }
 
-        command = new SetQuotaCommand(
-            bytes[HeaderBytes..].ToArray(), BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]), BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]));
+        command = new SetQuotaCommand(prefix, CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1));
         return command.Limits.IsValid ? null : "a quota's prefix is too long, or its limit is out of range";
     }
 

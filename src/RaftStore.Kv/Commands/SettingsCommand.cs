@@ -16,24 +16,25 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvCommand
 {
-    private const byte Kind = 5;
-
     private const int CountAt = 4;
 
     private const int HeaderBytes = 8;
 
     private const int ChangeBytes = 12;
 
+    private readonly ReadOnlySpan<byte> _encoded;
+
     /// <summary>Creates a command from these changes, which may be in any order.</summary>
     /// <exception cref="ArgumentException">There is no change, a setting occurs twice, or a value is out of range.</exception>
     public SettingsCommand(IReadOnlyCollection<KvSettingChange> changes)
-        : this(Encode(changes).AsSpan(HeaderBytes))
+        : this(Encode(changes).AsSpan())
     {
     }
 
-    private SettingsCommand(ReadOnlySpan<byte> changes) => Changes = changes;
+    private SettingsCommand(ReadOnlySpan<byte> encoded) => _encoded = encoded;
 
-    static byte ICommand<SettingsCommand>.Kind => Kind;
+    /// <inheritdoc/>
+    public static byte Kind => 5;
 
     /// <inheritdoc/>
     public bool HasValidKeys => true;
@@ -42,16 +43,10 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
     public int ValueBytes => 0;
 
     /// <summary>The encoded ids and values, in the layout that this type's remarks show.</summary>
-    internal ReadOnlySpan<byte> Changes { get; }
+    internal ReadOnlySpan<byte> Changes => _encoded[HeaderBytes..];
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode()
-    {
-        byte[] command = new byte[HeaderBytes + Changes.Length];
-        WriteHeader(command, Changes.Length / ChangeBytes);
-        Changes.CopyTo(command.AsSpan(HeaderBytes));
-        return command;
-    }
+    public ReadOnlyMemory<byte> Encode() => _encoded.ToArray();
 
     /// <summary>Encodes the command.</summary>
     /// <param name="changes">In any order.</param>
@@ -59,7 +54,8 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
     public static byte[] Encode(IReadOnlyCollection<KvSettingChange> changes)
     {
         byte[] command = new byte[HeaderBytes + (ChangeBytes * changes.Count)];
-        WriteHeader(command, changes.Count);
+        CommandLayout.WriteStart(command, Kind);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(CountAt), changes.Count);
         int at = HeaderBytes;
         foreach (KvSettingChange change in changes.OrderBy(change => change.Setting.Id))
         {
@@ -72,9 +68,8 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
         return error is null ? command : throw new ArgumentException(error, nameof(changes));
     }
 
-    static bool ICommand<SettingsCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
-
-    static string? ICommand<SettingsCommand>.Read(ReadOnlySpan<byte> bytes, out SettingsCommand command) => Read(bytes, out command);
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     /// <remarks>Changing a leader-maintained setting needs no permission, because no client API can write such a setting.</remarks>
     bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings)
@@ -100,25 +95,19 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
         return limits;
     }
 
-    private static void WriteHeader(Span<byte> target, int changes)
-    {
-        CommandLayout.WriteStart(target, Kind);
-        BinaryPrimitives.WriteInt32LittleEndian(target[CountAt..], changes);
-    }
-
-    // Validates strictly, so that every node derives the same limits from the command.
-    private static string? Read(ReadOnlySpan<byte> bytes, out SettingsCommand command)
+    /// <summary>Validates strictly, so that every node derives the same limits from the command.</summary>
+    public static string? Read(ReadOnlySpan<byte> bytes, out SettingsCommand command)
     {
         command = default;
         if (bytes.Length < HeaderBytes || bytes[2] != 0 || bytes[3] != 0)
         {
-            return FormattableString.Invariant($"a settings command of {bytes.Length} bytes has flags or a condition");
+            return $"a settings command of {bytes.Length} bytes has flags or a condition";
         }
 
         long count = BinaryPrimitives.ReadUInt32LittleEndian(bytes[CountAt..]);
         if (count == 0 || count * ChangeBytes != bytes.Length - HeaderBytes)
         {
-            return FormattableString.Invariant($"a settings command claims {count} changes in {bytes.Length} bytes");
+            return $"a settings command claims {count} changes in {bytes.Length} bytes";
         }
 
         int lastId = 0;
@@ -127,13 +116,13 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
             (int id, long value) = ReadChange(rest);
             if (id <= lastId || KvSetting.Find(id) is not { } setting || !setting.Allows(value))
             {
-                return FormattableString.Invariant($"setting {id} with value {value}, after setting {lastId}, is not known to this version");
+                return $"setting {id} with value {value}, after setting {lastId}, is not known to this version";
             }
 
             lastId = id;
         }
 
-        command = new SettingsCommand(bytes[HeaderBytes..]);
+        command = new SettingsCommand(bytes);
         return null;
     }
 

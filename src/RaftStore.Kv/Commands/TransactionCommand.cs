@@ -6,25 +6,21 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Executes a <see cref="KvTransaction"/>.</summary>
-internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
+internal readonly record struct TransactionCommand(TransactionPlan Plan) : ICommand<TransactionCommand>
 {
     private const int RangesPerStep = 16;
     private const int MaxBorrowedBytes = 64 << 10;
 
-    private readonly TransactionPlan _plan;
+    public static byte Kind => KvTransaction.Kind;
 
-    private TransactionCommand(TransactionPlan plan) => _plan = plan;
-
-    static byte ICommand<TransactionCommand>.Kind => KvTransaction.Kind;
-
-    static bool ICommand<TransactionCommand>.MayGrow(ReadOnlySpan<byte> bytes)
+    public static bool MayGrow(ReadOnlySpan<byte> bytes)
         => Inspect(bytes, static (error, plan) => error is not null || plan.MayGrow);
 
-    static string? ICommand<TransactionCommand>.Check(ReadOnlySpan<byte> bytes) => Inspect(bytes, static (error, _) => error);
+    public static string? Check(ReadOnlySpan<byte> bytes) => Inspect(bytes, static (error, _) => error);
 
-    static bool ICommand<TransactionCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
+    public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
-    static string? ICommand<TransactionCommand>.Read(ReadOnlySpan<byte> bytes, out TransactionCommand command)
+    public static string? Read(ReadOnlySpan<byte> bytes, out TransactionCommand command)
     {
         string? error = TransactionPlan.Read(bytes.ToArray(), out TransactionPlan plan);
         command = new TransactionCommand(plan);
@@ -32,11 +28,11 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     }
 
     // The leases are checked later, in steps.
-    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => _plan.IsAllowed(permissions);
+    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => Plan.IsAllowed(permissions);
 
     KvResult ICommand<TransactionCommand>.Apply(ApplyContext entry)
     {
-        entry.ContinueWith(CheckAndExecute(_plan, entry));
+        entry.ContinueWith(CheckAndExecute(Plan, entry));
         return entry.Result;
     }
 

@@ -21,8 +21,6 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>The maximum number of bytes that a deferred read adds to a result, not counting the encoded query.</summary>
     private const int DeferredBytes = 64;
 
-    private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
-
     private long _resultBytes;
     private long _putBytes;
     private long _growthBytes;
@@ -59,7 +57,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         }
 
         Status = Add(chosen);
-        if (Status == KvStatus.Done && _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder)))
+        if (Status == KvStatus.Done && _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder.Instance)))
         {
             Status = KvStatus.KeyNotFound;
         }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Commands;
@@ -34,7 +33,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
 
     /// <inheritdoc cref="KvTransaction.Check"/>
     internal string? CheckPlain() => Total > HardLimits.MaxPlainOperations
-        ? FormattableString.Invariant($"a transaction may have {HardLimits.MaxPlainOperations} comparisons and operations in all") : ChangedKeys.Check(this);
+        ? $"a transaction may have {HardLimits.MaxPlainOperations} comparisons and operations in all" : ChangedKeys.Check(this);
 
     /// <summary>Decodes a whole transaction.</summary>
     /// <returns>The error, or null.</returns>
@@ -56,8 +55,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
         long longest = Math.Max(compares, Math.Max(success, failure));
         if (longest > depthBudget)
         {
-            return string.Create(CultureInfo.InvariantCulture,
-                $"a transaction may have {KvTransaction.MaxOperations} comparisons, and as many operations in each branch, nested ones included");
+            return $"a transaction may have {KvTransaction.MaxOperations} comparisons, and as many operations in each branch, nested ones included";
         }
 
         ReadOnlyMemory<byte> rest = command[KvTransaction.HeaderBytes..];
@@ -66,13 +64,13 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
         {
             if (!KvCompare.TryRead(ref rest, out plan.Compares[i]))
             {
-                return FormattableString.Invariant($"comparison {i} of a transaction is malformed");
+                return $"comparison {i} of a transaction is malformed";
             }
         }
 
         int budget = depthBudget - (int)longest;
         return ReadBranch(ref rest, plan.Success, budget) ?? ReadBranch(ref rest, plan.Failure, budget)
-            ?? (rest.IsEmpty ? null : FormattableString.Invariant($"{rest.Length} bytes follow a transaction"));
+            ?? (rest.IsEmpty ? null : $"{rest.Length} bytes follow a transaction");
     }
 
     private static string? ReadBranch(ref ReadOnlyMemory<byte> source, PlannedOperation[] operations, int depthBudget)
@@ -82,7 +80,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
             long length = source.Length < sizeof(int) ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(source.Span);
             if (length > source.Length - sizeof(int))
             {
-                return FormattableString.Invariant($"operation {i} of a transaction is cut off");
+                return $"operation {i} of a transaction is cut off";
             }
 
             ReadOnlyMemory<byte> command = source.Slice(sizeof(int), (int)length);
@@ -111,6 +109,6 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
 
         return CommandRegistry.Find(command)!.IsOperation && command[3] == (byte)KvConditionKind.None
             ? null
-            : FormattableString.Invariant($"command kind {command[0]} with condition {command[3]} cannot be part of a transaction");
+            : $"command kind {command[0]} with condition {command[3]} cannot be part of a transaction";
     }
 }

@@ -9,11 +9,11 @@ namespace RaftStore.Kv.Commands;
 /// same key.</summary>
 internal sealed class TransactionQuotaCheck(KvState state)
 {
-    private static readonly Comparer<KeySizeChange> KeyOrder = Comparer<KeySizeChange>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+    private static readonly Comparer<KeySizeChange> ByKey = Comparer<KeySizeChange>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
     /// <summary>The transaction's puts whose keys are covered by a prefix quota. A put is removed from this set if a later operation overwrites or deletes its
     /// key.</summary>
-    private readonly SortedSet<KeySizeChange> _puts = new(KeyOrder);
+    private readonly SortedSet<KeySizeChange> _puts = new(ByKey);
     private readonly List<KeyRange> _deletes = [];
 
     /// <summary>After <see cref="Check"/>: the quota that the transaction would exceed, or null.</summary>
@@ -103,7 +103,7 @@ internal sealed class TransactionQuotaCheck(KvState state)
     {
         _deletes.Add(range);
         KeySizeChange start = new(range.Start, 0, 0);
-        while (_puts.Count > 0 && KeyOrder.Compare(start, _puts.Max) <= 0 && _puts.GetViewBetween(start, _puts.Max).Min is var first
+        while (_puts.Count > 0 && ByKey.Compare(start, _puts.Max) <= 0 && _puts.GetViewBetween(start, _puts.Max).Min is var first
             && range.Contains(first.Key.Span))
         {
             _puts.Remove(first);

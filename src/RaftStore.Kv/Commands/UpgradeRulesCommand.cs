@@ -15,22 +15,17 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct UpgradeRulesCommand(RulesVersion Version) : ICommand<UpgradeRulesCommand>, IKvCommand
 {
-    private const byte Kind = 20;
-
-    static byte ICommand<UpgradeRulesCommand>.Kind => Kind;
-
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
-
-    /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public static byte Kind => 20;
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, (long)Version);
 
-    static bool ICommand<UpgradeRulesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+    /// <inheritdoc/>
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => false;
 
-    static string? ICommand<UpgradeRulesCommand>.Read(ReadOnlySpan<byte> bytes, out UpgradeRulesCommand command)
+    /// <inheritdoc/>
+    public static string? Read(ReadOnlySpan<byte> bytes, out UpgradeRulesCommand command)
     {
         command = default;
         if (CommandLayout.CheckNumbers(bytes, 1) is { } error)
@@ -41,7 +36,7 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
         long version = CommandLayout.NumberAt(bytes, 0);
         if (version is <= (long)RulesVersion.None or > (long)RulesVersion.Latest)
         {
-            return FormattableString.Invariant($"the cluster uses rules version {version}, but this build supports none above {RulesVersion.Latest:D}");
+            return $"the cluster uses rules version {version}, but this build supports none above {RulesVersion.Latest:D}";
         }
 
         command = new UpgradeRulesCommand((RulesVersion)version);

@@ -96,8 +96,8 @@ public sealed class StateImporter : IDisposable
     {
         if (keyBytes is 0 or > HardLimits.MaxKeyBytes || keyAndValue.Length - keyBytes > HardLimits.MaxValueBytes)
         {
-            throw new FormatException(FormattableString.Invariant($"a key has {keyBytes} bytes and its value {keyAndValue.Length - keyBytes}, but RaftStore ")
-                + FormattableString.Invariant($"holds keys of 1 to {HardLimits.MaxKeyBytes} bytes and values of up to {HardLimits.MaxValueBytes}"));
+            throw new FormatException($"a key has {keyBytes} bytes and its value {keyAndValue.Length - keyBytes}, but RaftStore "
+                + $"holds keys of 1 to {HardLimits.MaxKeyBytes} bytes and values of up to {HardLimits.MaxValueBytes}");
         }
 
         Require(createRevision > 0 && createRevision <= modRevision && version is > 0 and <= BumpRevisionCommand.MaxRevision,
@@ -153,8 +153,8 @@ public sealed class StateImporter : IDisposable
         if (AuthRecord.Read(record.ToRecord()) is null || Auth.Has(record) || Auth.Content.Count == AuthView.MaxRecords)
         {
             throw new FormatException($"'{record.Name[..Math.Min(record.Name.Length, AuthRecord.MaxPlainNameLength)]}' cannot be stored. "
-                + FormattableString.Invariant($"RaftStore holds {AuthView.MaxRecords} users and roles of {AuthRecord.MaxBytes >> 10} KiB each, with distinct ")
-                + FormattableString.Invariant($"names of 1 to {AuthRecord.MaxNameLength} characters. Change it in the source, and save that again"));
+                + $"RaftStore holds {AuthView.MaxRecords} users and roles of {AuthRecord.MaxBytes >> 10} KiB each, with distinct "
+                + $"names of 1 to {AuthRecord.MaxNameLength} characters. Change it in the source, and save that again");
         }
 
         _state.Auth.Change(Auth.IsEnabled, [record], []);

@@ -23,7 +23,7 @@ public sealed record LockClaim(ReadOnlyMemory<byte> Key, long Lease, long Token,
     public ReadOnlyMemory<byte> Name => Key[..Key.Span.LastIndexOf((byte)'/')];
 
     /// <summary>True if the HTTP API accepts the text as a lock's name.</summary>
-    public static bool IsName(string text) => text.Length > 0 && !text.Contains('\0', StringComparison.Ordinal) && IsOwner(text);
+    public static bool IsName(string text) => text.Length > 0 && !text.Contains('\0') && IsOwner(text);
 
     /// <summary>True if the text is a valid owner.</summary>
     public static bool IsOwner(string text) => text.Length <= MaxTextBytes && Encoding.UTF8.GetByteCount(text) <= MaxTextBytes;

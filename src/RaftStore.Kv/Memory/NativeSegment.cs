@@ -32,7 +32,7 @@ internal sealed unsafe partial class NativeSegment : IDisposable
         if (start == -1)
         {
             throw new InsufficientMemoryException(
-                FormattableString.Invariant($"The system refused {length} bytes for the store. Check its memory, and the limit vm.max_map_count."));
+                $"The system refused {length} bytes for the store. Check its memory, and the limit vm.max_map_count.");
         }
 
         _start = (byte*)start;

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
@@ -237,7 +236,7 @@ public sealed class KvReader : IDisposable
         if (View.ReadabilityOf(revision) != RevisionAvailability.Readable)
         {
             throw new ArgumentOutOfRangeException(nameof(revision),
-                string.Create(CultureInfo.InvariantCulture, $"Revision {revision} cannot be read: only {View.CompactedRevision} to {View.Revision} can."));
+                $"Revision {revision} cannot be read: only {View.CompactedRevision} to {View.Revision} can.");
         }
     }
 }

@@ -19,7 +19,6 @@ public sealed class KvView
         TableChanges = tableChanges;
         ChangeCount = state.Versions.Events.End;
         KeyCount = state.Totals.LiveKeys;
-        HasBacklog = state.HasBacklog;
         Locks = state.Locks;
         UsedBytes = state.UsedBytes;
         LiveBytes = state.LiveBytes;
@@ -34,9 +33,6 @@ public sealed class KvView
 
     /// <summary>The oldest readable revision.</summary>
     public long CompactedRevision => Summary.CompactedRevision;
-
-    /// <summary>True while compacted versions are still being dropped, and count towards <see cref="UsedBytes"/>.</summary>
-    public bool HasBacklog { get; }
 
     /// <summary>The revision to compact at in order to drop the older half of the readable revisions.</summary>
     public long MiddleRevision => Revision - ((Revision - CompactedRevision) / 2);

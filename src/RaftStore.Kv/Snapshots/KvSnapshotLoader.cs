@@ -47,15 +47,9 @@ public sealed class KvSnapshotLoader
     private VersionMetadata _stamp;
 
     /// <summary>Creates a loader that expects the first byte.</summary>
-    public KvSnapshotLoader()
-        : this(checksOnly: false)
-    {
-    }
-
-    /// <summary>Creates a loader that expects the first byte.</summary>
     /// <param name="checksOnly">True to validate the snapshot without building a store. When only validating, the loader keeps just the tables and the current
     /// version in memory. Finish with <see cref="Check"/>.</param>
-    public KvSnapshotLoader(bool checksOnly)
+    public KvSnapshotLoader(bool checksOnly = false)
     {
         _target = _numbers;
         _checksOnly = checksOnly;
@@ -85,7 +79,7 @@ public sealed class KvSnapshotLoader
             {
                 if (_part is SnapshotSection.End or SnapshotSection.Refused)
                 {
-                    throw Invalid($"The snapshot has data after its last key, or after a part that was refused.");
+                    throw new FormatException("The snapshot has data after its last key, or after a part that was refused.");
                 }
 
                 int count = Math.Min(block.Length, _wantedBytes - _filledBytes);
@@ -108,7 +102,7 @@ public sealed class KvSnapshotLoader
     {
         if (_part != SnapshotSection.End || _header is null)
         {
-            throw Invalid($"The snapshot ends before its last key, or part of it was refused.");
+            throw new FormatException("The snapshot ends before its last key, or part of it was refused.");
         }
 
         // A loader can be completed only once, so that two stores never share the same mutable state.
@@ -117,7 +111,7 @@ public sealed class KvSnapshotLoader
         return counted.Matches(_totals) && counted.Hash() == _hash
             ? new KvSnapshotInfo(counted.Revision, counted.CompactedRevision, counted.AppliedIndex, counted.ClusterTimeMs, _totals.LiveKeys, _totals.Versions,
                 counted.StoredBytes, counted.HashText())
-            : throw Invalid($"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records.");
+            : throw new FormatException($"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records.");
     }
 
     /// <summary>Frees the memory of an unfinished store at once. The loader cannot be used afterwards. A store that was already created from this loader is not
@@ -140,8 +134,6 @@ public sealed class KvSnapshotLoader
         _state = null;
         return state;
     }
-
-    private static FormatException Invalid(FormattableString why) => new(FormattableString.Invariant(why));
 
     // Loop, because the next part may have length 0 and so be complete already.
     private void TakeFullParts()
@@ -191,7 +183,7 @@ public sealed class KvSnapshotLoader
     private void TakeTableHeader()
     {
         uint id = SnapshotFormat.ReadTableHeader(_numbers, out _recordsLeft);
-        _table = _state!.Tables.Find(id) ?? throw Invalid($"The snapshot holds a table {id} that this version does not know. {IfNewer}");
+        _table = _state!.Tables.Find(id) ?? throw new FormatException($"The snapshot holds a table {id} that this version does not know. {IfNewer}");
         _tablesLeft--;
         ExpectRecordOrTable();
     }
@@ -201,7 +193,7 @@ public sealed class KvSnapshotLoader
         uint recordBytes = BinaryPrimitives.ReadUInt32LittleEndian(_numbers);
         if (recordBytes > TableView.MaxRecordBytes)
         {
-            throw Invalid($"The snapshot holds a record of {recordBytes} bytes.");
+            throw new FormatException($"The snapshot holds a record of {recordBytes} bytes.");
         }
 
         Expect(SnapshotSection.Record, new byte[recordBytes], (int)recordBytes);
@@ -211,7 +203,7 @@ public sealed class KvSnapshotLoader
     {
         if (!_table!.TryRestore(_target))
         {
-            throw Invalid($"The snapshot holds a record of {_target.Length} bytes that does not fit table {_table.Freeze().Id}. {IfNewer}");
+            throw new FormatException($"The snapshot holds a record of {_target.Length} bytes that does not fit table {_table.Freeze().Id}. {IfNewer}");
         }
 
         _recordsLeft--;
@@ -224,7 +216,7 @@ public sealed class KvSnapshotLoader
         _versionsLeft = BinaryPrimitives.ReadUInt32LittleEndian(_numbers.AsSpan(4));
         if (keyBytes is 0 or > HardLimits.MaxKeyBytes || _versionsLeft == 0)
         {
-            throw Invalid($"The snapshot holds a key of {keyBytes} bytes with {_versionsLeft} versions.");
+            throw new FormatException($"The snapshot holds a key of {keyBytes} bytes with {_versionsLeft} versions.");
         }
 
         _keyBytes = (int)keyBytes;
@@ -236,7 +228,7 @@ public sealed class KvSnapshotLoader
         ReadOnlySpan<byte> key = _keyAndValue.AsSpan(0, _keyBytes);
         if (key.SequenceCompareTo(_lastKey.AsSpan(0, _lastKeyBytes)) <= 0)
         {
-            throw Invalid($"The snapshot's keys are not in order.");
+            throw new FormatException("The snapshot's keys are not in order.");
         }
 
         key.CopyTo(_lastKey);
@@ -264,7 +256,7 @@ public sealed class KvSnapshotLoader
             ? (_stamp.Version == 1) == (_previousBytes == 0) : _previous.ModRevision == 0 && !_stamp.IsTombstone;
         if (!follows || !_stamp.Id.IsAfter(_previous.Id) || _stamp.ModRevision > _header.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)
         {
-            throw Invalid(
+            throw new FormatException(
                 $"The snapshot holds a version of revision {_stamp.ModRevision} at {_stamp.ClusterTimeMs} ms after one of revision {_previous.ModRevision}.");
         }
 
@@ -300,7 +292,7 @@ public sealed class KvSnapshotLoader
 
         if (!_checksOnly && !_stamp.IsTombstone && !_state!.Reindex(version.Key, before: default, _stamp))
         {
-            throw Invalid($"The snapshot holds a key of lease {_stamp.Lease}, which does not exist.");
+            throw new FormatException($"The snapshot holds a key of lease {_stamp.Lease}, which does not exist.");
         }
 
         _keysLeft--;
@@ -315,7 +307,7 @@ public sealed class KvSnapshotLoader
         int valueBytes = ValueCompression.TryDecompress(stored[_keyBytes..], _original.AsSpan(_keyBytes));
         return valueBytes >= 0
             ? _original.AsSpan(0, _keyBytes + valueBytes)
-            : throw Invalid($"The snapshot holds an invalid compressed value at revision {_stamp.ModRevision}.");
+            : throw new FormatException($"The snapshot holds an invalid compressed value at revision {_stamp.ModRevision}.");
     }
 
     private void ExpectRecordOrTable()
@@ -340,7 +332,7 @@ public sealed class KvSnapshotLoader
 
         if (!_state!.Tables.Freeze().Equals(_header!.Tables))
         {
-            throw Invalid($"The snapshot's tables do not match the hash that it records.");
+            throw new FormatException("The snapshot's tables do not match the hash that it records.");
         }
 
         RulesVersionTable.RequireRules(_state.Tables, hasKeys: _keysLeft > 0);

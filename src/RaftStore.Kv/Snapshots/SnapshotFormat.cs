@@ -91,14 +91,9 @@ internal static class SnapshotFormat
         Magic.CopyTo(target);
         BinaryPrimitives.WriteUInt32LittleEndian(target[8..], RulesVersionTable.FormatOf(summary.Tables));
         BinaryPrimitives.WriteInt32LittleEndian(target[12..], tables);
-        BinaryPrimitives.WriteInt64LittleEndian(target[16..], summary.Revision);
-        BinaryPrimitives.WriteInt64LittleEndian(target[24..], summary.CompactedRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(target[32..], summary.DroppedRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(target[40..], summary.OwedTrims);
-        BinaryPrimitives.WriteInt64LittleEndian(target[48..], summary.AppliedIndex);
-        BinaryPrimitives.WriteInt64LittleEndian(target[56..], summary.ClusterTimeMs);
-        BinaryPrimitives.WriteInt64LittleEndian(target[64..], summary.EntryCount);
-        BinaryPrimitives.WriteInt64LittleEndian(target[72..], summary.StoredBytes);
+        target[16..].WriteFields(
+            summary.Revision, summary.CompactedRevision, summary.DroppedRevision, summary.OwedTrims,
+            summary.AppliedIndex, summary.ClusterTimeMs, summary.EntryCount, summary.StoredBytes);
         BinaryPrimitives.WriteUInt128LittleEndian(target[80..], summary.Tables.Hash);
         BinaryPrimitives.WriteUInt128LittleEndian(target[96..], summary.Hash());
     }
@@ -114,10 +109,10 @@ internal static class SnapshotFormat
     internal static uint ReadTableHeader(ReadOnlySpan<byte> source, out long records)
     {
         uint id = BinaryPrimitives.ReadUInt32LittleEndian(source);
-        records = BinaryPrimitives.ReadInt64LittleEndian(source[8..]);
+        records = source.FieldAt(1);
         return BinaryPrimitives.ReadUInt32LittleEndian(source[4..]) == 0 && records >= 0
             ? id
-            : throw new FormatException(FormattableString.Invariant($"The snapshot claims an impossible table: id {id}, {records} records."));
+            : throw new FormatException($"The snapshot claims an impossible table: id {id}, {records} records.");
     }
 
     /// <summary>Reads a whole header. The counts in the header cannot be trusted until the whole snapshot has been read.</summary>
@@ -134,14 +129,14 @@ internal static class SnapshotFormat
         RulesVersionTable.CheckFormat(BinaryPrimitives.ReadUInt32LittleEndian(source[8..]));
         StateSummary summary = new()
         {
-            Revision = BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
-            CompactedRevision = BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
-            DroppedRevision = BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
-            OwedTrims = BinaryPrimitives.ReadInt64LittleEndian(source[40..]),
-            AppliedIndex = BinaryPrimitives.ReadInt64LittleEndian(source[48..]),
-            ClusterTimeMs = BinaryPrimitives.ReadInt64LittleEndian(source[56..]),
-            EntryCount = BinaryPrimitives.ReadInt64LittleEndian(source[64..]),
-            StoredBytes = BinaryPrimitives.ReadInt64LittleEndian(source[72..]),
+            Revision = source.FieldAt(2),
+            CompactedRevision = source.FieldAt(3),
+            DroppedRevision = source.FieldAt(4),
+            OwedTrims = source.FieldAt(5),
+            AppliedIndex = source.FieldAt(6),
+            ClusterTimeMs = source.FieldAt(7),
+            EntryCount = source.FieldAt(8),
+            StoredBytes = source.FieldAt(9),
             VersionSum = 0,
             Tables = new TableViews(BinaryPrimitives.ReadUInt128LittleEndian(source[80..])),
         };
@@ -156,7 +151,7 @@ internal static class SnapshotFormat
             && summary is { ClusterTimeMs: >= 0, EntryCount: >= 0, StoredBytes: >= 0 };
         if (!isValid)
         {
-            throw new FormatException(FormattableString.Invariant($"The snapshot's header describes an impossible store: {summary}."));
+            throw new FormatException($"The snapshot's header describes an impossible store: {summary}.");
         }
 
         hash = BinaryPrimitives.ReadUInt128LittleEndian(source[96..]);
@@ -166,11 +161,7 @@ internal static class SnapshotFormat
     internal static void WriteVersionHeader(Span<byte> target, in KvItemSpan version)
     {
         VersionMetadata stamp = version.Stamp;
-        BinaryPrimitives.WriteInt64LittleEndian(target, stamp.CreateRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(target[8..], stamp.ModRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(target[16..], stamp.Version);
-        BinaryPrimitives.WriteInt64LittleEndian(target[24..], stamp.Lease);
-        BinaryPrimitives.WriteInt64LittleEndian(target[32..], stamp.ClusterTimeMs);
+        target.WriteFields(stamp.CreateRevision, stamp.ModRevision, stamp.Version, stamp.Lease, stamp.ClusterTimeMs);
         uint flags = (stamp.Attribution.IsKnown ? AttributedFlag : 0) | (version.IsCompressed ? CompressedFlag : 0);
         BinaryPrimitives.WriteUInt32LittleEndian(target[40..], (uint)version.StoredValue.Length | flags);
         BinaryPrimitives.WriteInt32LittleEndian(target[44..], stamp.Ordinal);
@@ -184,11 +175,11 @@ internal static class SnapshotFormat
     internal static VersionMetadata ReadVersionHeader(ReadOnlySpan<byte> source, out int valueBytes)
     {
         VersionMetadata stamp = new(
-            CreateRevision: BinaryPrimitives.ReadInt64LittleEndian(source),
-            ModRevision: BinaryPrimitives.ReadInt64LittleEndian(source[8..]),
-            Version: BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
-            Lease: BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
-            ClusterTimeMs: BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
+            CreateRevision: source.FieldAt(0),
+            ModRevision: source.FieldAt(1),
+            Version: source.FieldAt(2),
+            Lease: source.FieldAt(3),
+            ClusterTimeMs: source.FieldAt(4),
             Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]),
             Attribution: HeaderBytesOf(source) > VersionHeaderBytes ? Attribution.Read(source[VersionHeaderBytes..]) : default);
         uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & ~(AttributedFlag | CompressedFlag);
@@ -199,7 +190,7 @@ internal static class SnapshotFormat
         if (!isValid)
         {
             throw new FormatException(
-                FormattableString.Invariant($"The snapshot holds an impossible version, with a value of {claimedBytes} bytes: {stamp}."));
+                $"The snapshot holds an impossible version, with a value of {claimedBytes} bytes: {stamp}.");
         }
 
         valueBytes = (int)claimedBytes;

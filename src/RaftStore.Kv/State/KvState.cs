@@ -179,7 +179,7 @@ internal sealed class KvState
     /// empty.</summary>
     internal long HistoryAgeLeftMs => OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
 
-    /// <inheritdoc cref="Reads.KvView.HasBacklog"/>
+    /// <summary>True while compacted versions are still being dropped, and count towards <see cref="UsedBytes"/>.</summary>
     internal bool HasBacklog => DroppedRevision < CompactedRevision && OldestEvent is { } oldest && oldest.ModRevision <= CompactedRevision;
 
     private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;

@@ -159,10 +159,7 @@ public sealed class AuthView : TableView
             yield break;
         }
 
-        System.Buffers.ArrayBufferWriter<byte> head = new(2 * sizeof(long));
-        AuthCodec.Write(head, Revision);
-        AuthCodec.Write(head, IsEnabled ? 1 : 0);
-        yield return head.WrittenMemory;
+        yield return Int64Fields.Encode(Revision, IsEnabled ? 1 : 0);
         foreach (AuthRecord record in Content.Values)
         {
             yield return record.ToRecord();

@@ -14,21 +14,11 @@ internal readonly record struct ClockPeriod(long FirstRevision, long IdleMs, lon
     internal long OffsetMs => TimeMs - ClusterTimeMs;
 
     internal static ClockPeriod? Read(ReadOnlySpan<byte> record) => record.Length == RecordBytes
-        && new ClockPeriod(NumberAt(record, 0), NumberAt(record, 1), NumberAt(record, 2), NumberAt(record, 3))
+        && new ClockPeriod(record.FieldAt(0), record.FieldAt(1), record.FieldAt(2), record.FieldAt(3))
             is { FirstRevision: > 1, IdleMs: >= -1 and <= Attribution.MaxTimeMs, ClusterTimeMs: >= 0, TimeMs: > 0 and <= Attribution.MaxTimeMs } period
         ? period : null;
 
-    internal byte[] ToRecord()
-    {
-        byte[] record = new byte[RecordBytes];
-        BinaryPrimitives.WriteInt64LittleEndian(record, FirstRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(8), IdleMs);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(16), ClusterTimeMs);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(24), TimeMs);
-        return record;
-    }
-
-    private static long NumberAt(ReadOnlySpan<byte> record, int position) => BinaryPrimitives.ReadInt64LittleEndian(record[(position * sizeof(long))..]);
+    internal byte[] ToRecord() => Int64Fields.Encode(FirstRevision, IdleMs, ClusterTimeMs, TimeMs);
 }
 
 /// <summary>Where a time of day may lie: within a span of cluster time, and within a span of revisions. All bounds are inclusive.</summary>

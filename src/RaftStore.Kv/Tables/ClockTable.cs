@@ -67,8 +67,7 @@ internal sealed class ClockView(ClockHistory history, long droppedMs) : TableVie
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()
     {
-        byte[] last = new byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(last, droppedMs);
+        byte[] last = Int64Fields.Encode(droppedMs);
         return Count == 0 ? [] : history.Periods.Select(period => period.ToRecord()).Append(last).Select(record => (ReadOnlyMemory<byte>)record);
     }
 }

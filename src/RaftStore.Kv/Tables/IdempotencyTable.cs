@@ -197,8 +197,7 @@ internal sealed class IdempotencyRecord
         Key = key;
         Record = new byte[HeaderBytes + stored.Length + result.EncodedBytes];
         BinaryPrimitives.WriteUInt128LittleEndian(Record, digest);
-        BinaryPrimitives.WriteInt64LittleEndian(Record.AsSpan(16), index);
-        BinaryPrimitives.WriteInt64LittleEndian(Record.AsSpan(24), timeMs);
+        Record.AsSpan(16).WriteFields(index, timeMs);
         Record[32] = (byte)stored.Length;
         Encoding.ASCII.GetBytes(stored, Record.AsSpan(HeaderBytes));
         result.Write(EncodedResult);
@@ -219,10 +218,10 @@ internal sealed class IdempotencyRecord
     internal UInt128 Digest => BinaryPrimitives.ReadUInt128LittleEndian(Record);
 
     /// <summary>The index of the entry that executed the command.</summary>
-    internal long Index => BinaryPrimitives.ReadInt64LittleEndian(Record.AsSpan(16));
+    internal long Index => Record.FieldAt(2);
 
     /// <summary>The cluster time of the entry that produced the result.</summary>
-    internal long TimeMs => BinaryPrimitives.ReadInt64LittleEndian(Record.AsSpan(24));
+    internal long TimeMs => Record.FieldAt(3);
 
     private Span<byte> EncodedResult => Record.AsSpan(HeaderBytes + Record[32]);
 

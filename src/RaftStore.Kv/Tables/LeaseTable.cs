@@ -337,14 +337,13 @@ public sealed class LeasesView : TableView
         byte[] record = new byte[RecordBytes];
         if (_leader.Term > 0)
         {
-            Write(record, 0, _leader.Term, _leader.RenewedMs, 0, 0, 0);
+            record.WriteFields(0, _leader.Term, _leader.RenewedMs);
             yield return record;
         }
 
         foreach (KvLease lease in _leases.Values)
         {
-            Write(record, lease.Id, lease.TtlMs, lease.RenewedMs, FlagsOf(lease), lease.SettledUpTo, lease.Owner);
-            BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(48), lease.LockToken);
+            record.WriteFields(lease.Id, lease.TtlMs, lease.RenewedMs, FlagsOf(lease), lease.SettledUpTo, lease.Owner, lease.LockToken);
             yield return lease.LockOwner is null ? record : (byte[])[.. record, .. Encoding.UTF8.GetBytes(lease.LockOwner)];
         }
     }
@@ -369,13 +368,13 @@ public sealed class LeasesView : TableView
             return false;
         }
 
-        long id = BinaryPrimitives.ReadInt64LittleEndian(record);
-        long number = BinaryPrimitives.ReadInt64LittleEndian(record[8..]);
-        long renewedMs = BinaryPrimitives.ReadInt64LittleEndian(record[16..]);
-        long kind = BinaryPrimitives.ReadInt64LittleEndian(record[24..]);
-        long settledUpTo = BinaryPrimitives.ReadInt64LittleEndian(record[32..]);
-        long owner = BinaryPrimitives.ReadInt64LittleEndian(record[40..]);
-        long lockToken = BinaryPrimitives.ReadInt64LittleEndian(record[48..]);
+        long id = record.FieldAt(0);
+        long number = record.FieldAt(1);
+        long renewedMs = record.FieldAt(2);
+        long kind = record.FieldAt(3);
+        long settledUpTo = record.FieldAt(4);
+        long owner = record.FieldAt(5);
+        long lockToken = record.FieldAt(6);
         ReadOnlySpan<byte> lockOwner = record[RecordBytes..];
         bool hasLockOwner = (kind & LockOwnerFlag) != 0;
         if (lockOwner.Length > (hasLockOwner ? LockClaim.MaxTextBytes : 0) || !Utf8.IsValid(lockOwner) || hasLockOwner != (lockToken != 0))
@@ -417,15 +416,5 @@ public sealed class LeasesView : TableView
         }
 
         return flags;
-    }
-
-    private static void Write(Span<byte> record, long id, long number, long renewedMs, long kind, long settledUpTo, long owner)
-    {
-        BinaryPrimitives.WriteInt64LittleEndian(record, id);
-        BinaryPrimitives.WriteInt64LittleEndian(record[8..], number);
-        BinaryPrimitives.WriteInt64LittleEndian(record[16..], renewedMs);
-        BinaryPrimitives.WriteInt64LittleEndian(record[24..], kind);
-        BinaryPrimitives.WriteInt64LittleEndian(record[32..], settledUpTo);
-        BinaryPrimitives.WriteInt64LittleEndian(record[40..], owner);
     }
 }

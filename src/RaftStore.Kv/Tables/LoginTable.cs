@@ -176,11 +176,11 @@ public sealed class LoginsView : TableView
 
         login = new LoginSession(
             BinaryPrimitives.ReadUInt128LittleEndian(record),
-            Account: BinaryPrimitives.ReadInt64LittleEndian(record[16..]),
-            SecretRevision: BinaryPrimitives.ReadInt64LittleEndian(record[24..]),
-            ExpiresMs: BinaryPrimitives.ReadInt64LittleEndian(record[32..]))
+            Account: record.FieldAt(2),
+            SecretRevision: record.FieldAt(3),
+            ExpiresMs: record.FieldAt(4))
         {
-            UsedIndex = BinaryPrimitives.ReadInt64LittleEndian(record[40..]),
+            UsedIndex = record.FieldAt(5),
         };
         return login.IsValid && login.UsedIndex > 0;
     }
@@ -189,10 +189,7 @@ public sealed class LoginsView : TableView
     {
         byte[] record = new byte[RecordBytes];
         BinaryPrimitives.WriteUInt128LittleEndian(record, login.Hash);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(16), login.Account);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(24), login.SecretRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(32), login.ExpiresMs);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(40), login.UsedIndex);
+        record.AsSpan(16).WriteFields(login.Account, login.SecretRevision, login.ExpiresMs, login.UsedIndex);
         return record;
     }
 }

@@ -37,7 +37,7 @@ internal sealed class RulesVersionTable : StateTable
 
         if (format > (uint)RulesVersion.Latest)
         {
-            throw new FormatException(FormattableString.Invariant($"This data needs rules version {format}. Use a newer version of RaftStore."));
+            throw new FormatException($"This data needs rules version {format}. Use a newer version of RaftStore.");
         }
     }
 

@@ -11,7 +11,7 @@ public readonly record struct SessionKey(long Session, long Sequence)
     /// <summary>Parses an idempotency key; returns null if the key does not belong to a session.</summary>
     public static SessionKey? Parse(string key)
     {
-        int dot = key.IndexOf('.', StringComparison.Ordinal);
+        int dot = key.IndexOf('.');
         return dot > 0 && TryParse(key.AsSpan(0, dot), out long session) && TryParse(key.AsSpan(dot + 1), out long sequence)
             ? new SessionKey(session, sequence) : null;
     }

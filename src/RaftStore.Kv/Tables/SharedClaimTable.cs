@@ -40,9 +40,9 @@ internal sealed class SharedClaimTable : StateTable
             return false;
         }
 
-        long token = BinaryPrimitives.ReadInt64LittleEndian(record);
-        long lease = BinaryPrimitives.ReadInt64LittleEndian(record[8..]);
-        long request = BinaryPrimitives.ReadInt64LittleEndian(record[16..]);
+        long token = record.FieldAt(0);
+        long lease = record.FieldAt(1);
+        long request = record.FieldAt(2);
         Set(token, lease, request);
         return token > 0 && lease != 0 && request > 0;
     }
@@ -77,9 +77,7 @@ public sealed class SharedClaimsView : TableView
         byte[] record = new byte[RecordBytes];
         foreach (((long token, long lease), long request) in Requests)
         {
-            BinaryPrimitives.WriteInt64LittleEndian(record, token);
-            BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(8), lease);
-            BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(16), request);
+            record.WriteFields(token, lease, request);
             yield return record;
         }
     }

@@ -52,7 +52,6 @@ public static class BootstrapCodec
             return null;
         }
 
-        uint id = 0;
         return new BootstrapStatus
         {
             From = message.From,
@@ -61,9 +60,7 @@ public static class BootstrapCodec
             Sequence = (long)message.Sequence,
             Challenge = message.Challenge,
             Echo = message.Echo,
-            InitialMembers = new Configuration(message.InitialMembers
-                .OrderBy(member => member.Name, StringComparer.Ordinal)
-                .Select(member => new Member(new NodeId(++id), member.Name, member.PeerAddress, ClientAddress: ""))),
+            InitialMembers = InitialCluster.Create(message.InitialMembers.Select(member => (member.Name, member.PeerAddress))),
             Cluster = new ClusterId(message.ClusterId),
             IsFormed = message.Formed,
             Met = message.Met,
@@ -76,7 +73,7 @@ public static class BootstrapCodec
     {
         BootstrapStatus status = TryDecode(bytes, out string? error)
             ?? throw new HandshakeException($"{sender} sent a malformed bootstrap message: {error}");
-        return string.Equals(status.From, sender, StringComparison.Ordinal)
+        return status.From == sender
             ? status
             : throw new HandshakeException($"{sender} sent a bootstrap message in the name of {status.From}");
     }
@@ -99,7 +96,7 @@ public static class BootstrapCodec
         }
 
         bool areMembersValid = message.InitialMembers.All(member => IsName(member.Name) && member.PeerAddress.Length is > 0 and <= MaxAddressLength)
-            && message.InitialMembers.Select(member => member.Name).Distinct(StringComparer.Ordinal).Count() == message.InitialMembers.Length;
+            && message.InitialMembers.Select(member => member.Name).Distinct().Count() == message.InitialMembers.Length;
         if (!areMembersValid || !message.Met.All(IsName))
         {
             return "a name or an address in it is missing, too long or duplicated";

@@ -61,7 +61,8 @@ internal sealed class BootstrapPeer(Member member)
         before.Cluster != now.Cluster || before.IsFormed != now.IsFormed || before.Met.Length != now.Met.Length
         || !InitialCluster.AreEqual(before.InitialMembers, now.InitialMembers);
 
-    private static ulong NextNonZero(Func<ulong> random)
+    /// <summary>Draws a number for a field in which 0 means none.</summary>
+    public static ulong NextNonZero(Func<ulong> random)
     {
         ulong value;
         do

@@ -58,7 +58,7 @@ public sealed class BootstrapProtocol
             throw new ArgumentException($"{name} is not one of the initial members.", nameof(initialMembers));
         }
 
-        if (identity is not null && !string.Equals(identity.Name, name, StringComparison.Ordinal))
+        if (identity is not null && identity.Name != name)
         {
             throw new ArgumentException($"The identity belongs to {identity.Name}, not to {name}.", nameof(identity));
         }
@@ -84,7 +84,7 @@ public sealed class BootstrapProtocol
     /// <summary>Handles a status from another node. The status is ignored unless the sender is an initial member.</summary>
     /// <returns>True if this node should send its status to the other initial members at once.</returns>
     public bool Receive(BootstrapStatus status, long nowMs) =>
-        string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _random);
+        status.To == _name && Find(status.From) is { } peer && peer.Receive(status, nowMs, _random);
 
     /// <summary>Builds the response to a status message. Even a sender that is not an initial member gets a response, so that the
     /// sender can compare the two member lists.</summary>
@@ -199,7 +199,7 @@ public sealed class BootstrapProtocol
         ClusterId cluster = ConfirmedCluster;
         if (cluster == ClusterId.None)
         {
-            return MakeForming(NewClusterId());
+            return MakeForming(new ClusterId(BootstrapPeer.NextNonZero(_random)));
         }
 
         return _others.All(other => other.Verified!.Cluster == cluster) ? _identity! with { State = BootstrapPhase.Formed } : null;
@@ -232,37 +232,15 @@ public sealed class BootstrapProtocol
     private NodeIdentity MakeForming(ClusterId cluster) =>
         new(cluster, _initialMembers.FindByName(_name)!.Id, _name, BootstrapPhase.Forming, _initialMembers);
 
-    private ClusterId NewClusterId()
-    {
-        ClusterId cluster;
-        do
-        {
-            cluster = new ClusterId(_random());
-        }
-        while (cluster == ClusterId.None);
-        return cluster;
-    }
-
     private bool IsMet(BootstrapPeer other) =>
         other.Verified is { IsFormed: false } status && InitialCluster.AreEqual(status.InitialMembers, _initialMembers);
 
     private bool HasMetEverybody(BootstrapStatus status) =>
-        _initialMembers.Voters.All(member => string.Equals(member.Name, status.From, StringComparison.Ordinal) || status.Met.Contains(member.Name));
+        _initialMembers.Voters.All(member => member.Name == status.From || status.Met.Contains(member.Name));
 
-    private bool IsMe(string name) => string.Equals(name, _name, StringComparison.Ordinal);
+    private bool IsMe(string name) => name == _name;
 
-    private BootstrapPeer? Find(string name)
-    {
-        foreach (BootstrapPeer other in _others)
-        {
-            if (string.Equals(other.Member.Name, name, StringComparison.Ordinal))
-            {
-                return other;
-            }
-        }
-
-        return null;
-    }
+    private BootstrapPeer? Find(string name) => _others.FirstOrDefault(other => other.Member.Name == name);
 }
 
 /// <summary>An initial member's next step.</summary>

@@ -72,7 +72,7 @@ internal static class BootstrapReport
     private static string DescribeConfirmations(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity)
     {
         string coordinator = initialMembers.Voters[0].Name;
-        if (!string.Equals(coordinator, name, StringComparison.Ordinal))
+        if (coordinator != name)
         {
             return identity is null
                 ? $"all initial members have met; waiting for {coordinator} to choose the cluster's id"

@@ -14,18 +14,7 @@ public static class InitialCluster
     }
 
     /// <summary>The member with the given name, or null.</summary>
-    public static Member? FindByName(this Configuration members, string name)
-    {
-        foreach (Member member in members.Voters)
-        {
-            if (string.Equals(member.Name, name, StringComparison.Ordinal))
-            {
-                return member;
-            }
-        }
-
-        return null;
-    }
+    public static Member? FindByName(this Configuration members, string name) => members.Voters.FirstOrDefault(member => member.Name == name);
 
     /// <summary>True if both configurations have the same initial members at the same peer addresses. Client addresses are ignored, because <c>--cluster</c>
     /// does not specify them.</summary>

@@ -94,7 +94,7 @@ public sealed class PeerDiscovery
             return [.. listed
                 .Concat(_known.Values.Select(candidate => candidate.Address))
                 .Where(address => address != _peerAddress)
-                .Distinct(StringComparer.Ordinal)
+                .Distinct()
                 .Take(MaxProbed)];
         }
     }

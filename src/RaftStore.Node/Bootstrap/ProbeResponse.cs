@@ -43,7 +43,7 @@ public static class ProbeResponse
             && response.Expect <= BootstrapCodec.MaxInitialMembers
             && response.InitialMembers.Length <= BootstrapCodec.MaxInitialMembers
             && response.InitialMembers.All(member => NodeName.IsValid(member.Name) && member.PeerAddress.Length is > 0 and <= BootstrapCodec.MaxAddressLength)
-            && response.InitialMembers.Select(member => member.Name).Distinct(StringComparer.Ordinal).Count() == response.InitialMembers.Length;
+            && response.InitialMembers.Select(member => member.Name).Distinct().Count() == response.InitialMembers.Length;
         if (!isValid)
         {
             throw new HandshakeException("the response has no name, or something in it is too long or duplicated");

@@ -28,23 +28,11 @@ internal ref struct FrameWriter
 
     public void Bool(bool value) => Byte(value ? (byte)1 : (byte)0);
 
-    public void UInt32(uint value)
-    {
-        BinaryPrimitives.WriteUInt32LittleEndian(_head.AsSpan(_position), value);
-        _position += sizeof(uint);
-    }
+    public void UInt32(uint value) => BinaryPrimitives.WriteUInt32LittleEndian(Reserve(sizeof(uint)), value);
 
-    public void UInt64(ulong value)
-    {
-        BinaryPrimitives.WriteUInt64LittleEndian(_head.AsSpan(_position), value);
-        _position += sizeof(ulong);
-    }
+    public void UInt64(ulong value) => BinaryPrimitives.WriteUInt64LittleEndian(Reserve(sizeof(ulong)), value);
 
-    public void Int64(long value)
-    {
-        BinaryPrimitives.WriteInt64LittleEndian(_head.AsSpan(_position), value);
-        _position += sizeof(long);
-    }
+    public void Int64(long value) => BinaryPrimitives.WriteInt64LittleEndian(Reserve(sizeof(long)), value);
 
     public void Entry(EntryId value)
     {

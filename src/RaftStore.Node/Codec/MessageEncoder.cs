@@ -16,15 +16,15 @@ internal static class MessageEncoder
             AppendEntriesResponse response => Encode(envelope, response),
             Heartbeat heartbeat => Encode(envelope, heartbeat),
             HeartbeatResponse response => Encode(envelope, response),
-            ReadIndexRequest request => Encode(envelope, request),
-            ReadIndexResponse response => Encode(envelope, response),
-            PreVoteRequest request => EncodeVote(FrameKind.PreVoteRequest, envelope, request.LastLog),
+            ReadIndexRequest request => EncodeNumbers(FrameKind.ReadIndexRequest, envelope, request.Id.Value),
+            ReadIndexResponse response => EncodeNumbers(FrameKind.ReadIndexResponse, envelope, response.Id.Value, response.Index),
+            PreVoteRequest request => EncodeNumbers(FrameKind.PreVoteRequest, envelope, request.LastLog.Index, request.LastLog.Term),
             PreVoteResponse response => EncodeVote(FrameKind.PreVoteResponse, envelope, response.VoteGranted),
             VoteRequest request => Encode(envelope, request),
             VoteResponse response => EncodeVote(FrameKind.VoteResponse, envelope, response.VoteGranted),
             InstallSnapshotResponse response => Encode(envelope, response),
-            TimeoutNow => new FrameWriter(FrameKind.TimeoutNow, envelope, 0).Finish(),
-            RoundTripProbe probe => Encode(envelope, probe),
+            TimeoutNow => EncodeNumbers(FrameKind.TimeoutNow, envelope),
+            RoundTripProbe probe => EncodeNumbers(FrameKind.RoundTripProbe, envelope, probe.StampMs),
             RoundTripResponse response => Encode(envelope, response),
             ClusterStatusRequest request => EncodeRecord(FrameKind.ClusterStatusRequest, envelope, new ClusterStatusRequestRecord { RequestId = request.Id }),
             ClusterStatusResponse response => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(response)),
@@ -32,7 +32,7 @@ internal static class MessageEncoder
             AdminResponse response => EncodeRecord(FrameKind.AdminResponse, envelope, AdminCodec.ToRecord(response)),
             ForwardStatusRequest query => ForwardCodec.Encode(envelope, query),
             StateHashReport report => StateHashCodec.Encode(envelope, report),
-            RepairSnapshotRequest request => Encode(envelope, request),
+            RepairSnapshotRequest request => EncodeNumbers(FrameKind.RepairSnapshotRequest, envelope, request.MinIndex),
             LeaseRequest request => LeaseCodec.Encode(envelope, request),
             LeaseResponse response => LeaseCodec.Encode(envelope, response),
             _ => throw new NotSupportedException($"Unknown message {message.GetType().Name}."),
@@ -82,34 +82,12 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(FrameEnvelope envelope, ReadIndexRequest request)
-    {
-        FrameWriter writer = new(FrameKind.ReadIndexRequest, envelope, 8);
-        writer.Int64(request.Id.Value);
-        return writer.Finish();
-    }
-
-    private static PeerFrame Encode(FrameEnvelope envelope, ReadIndexResponse response)
-    {
-        FrameWriter writer = new(FrameKind.ReadIndexResponse, envelope, 16);
-        writer.Int64(response.Id.Value);
-        writer.Int64(response.Index);
-        return writer.Finish();
-    }
-
     private static PeerFrame Encode(FrameEnvelope envelope, InstallSnapshotResponse response)
     {
         FrameWriter writer = new(FrameKind.InstallSnapshotResponse, envelope, 25);
         writer.Entry(response.LastIncluded);
         writer.Int64(response.NextOffsetBytes);
         writer.Bool(response.IsChecking);
-        return writer.Finish();
-    }
-
-    private static PeerFrame Encode(FrameEnvelope envelope, RoundTripProbe probe)
-    {
-        FrameWriter writer = new(FrameKind.RoundTripProbe, envelope, 8);
-        writer.Int64(probe.StampMs);
         return writer.Finish();
     }
 
@@ -125,13 +103,6 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(FrameEnvelope envelope, RepairSnapshotRequest request)
-    {
-        FrameWriter writer = new(FrameKind.RepairSnapshotRequest, envelope, 8);
-        writer.Int64(request.MinIndex);
-        return writer.Finish();
-    }
-
     private static PeerFrame Encode(FrameEnvelope envelope, VoteRequest request)
     {
         FrameWriter writer = new(FrameKind.VoteRequest, envelope, 17);
@@ -140,10 +111,14 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame EncodeVote(FrameKind kind, FrameEnvelope envelope, EntryId lastLog)
+    private static PeerFrame EncodeNumbers(FrameKind kind, FrameEnvelope envelope, params ReadOnlySpan<long> numbers)
     {
-        FrameWriter writer = new(kind, envelope, 16);
-        writer.Entry(lastLog);
+        FrameWriter writer = new(kind, envelope, numbers.Length * sizeof(long));
+        foreach (long number in numbers)
+        {
+            writer.Int64(number);
+        }
+
         return writer.Finish();
     }
 

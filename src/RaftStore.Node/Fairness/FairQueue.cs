@@ -92,24 +92,12 @@ internal sealed class FairQueue
         _queues.TrimExcess();
     }
 
-    /// <summary>The SplitMix64 finalizer.</summary>
-    private static ulong Mix(int number)
-    {
-        unchecked
-        {
-            ulong bits = (ulong)number + 0x9E3779B97F4A7C15;
-            bits = (bits ^ (bits >> 30)) * 0xBF58476D1CE4E5B9;
-            bits = (bits ^ (bits >> 27)) * 0x94D049BB133111EB;
-            return bits ^ (bits >> 31);
-        }
-    }
-
     /// <summary>Returns the connection's shortest queue, or the first of them if there is a tie. A connection that sends one request at a time keeps using the
     /// same queue, so it cannot escape the cost of its earlier requests.</summary>
     private FlowQueue ShortestQueue(int connection)
     {
         FlowQueue? shortest = null;
-        ulong hand = Mix(connection);
+        ulong hand = SplitMix64.Mix(unchecked((ulong)connection));
         for (int i = 0; i < HandSize; i++, hand >>= QueueBits)
         {
             FlowQueue queue = CollectionsMarshal.GetValueRefOrAddDefault(_queues, (int)(hand % (1 << QueueBits)), out _) ??= new FlowQueue();

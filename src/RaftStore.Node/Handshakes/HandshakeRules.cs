@@ -41,34 +41,21 @@ public static class HandshakeRules
     public const int MaxReasonLength = 1024;
 
     /// <summary>Creates the request that opens a channel to a member.</summary>
-    public static HandshakeRequest CreateRequest(PeerIdentity self, Member target, PeerChannel channel) => new()
+    public static HandshakeRequest CreateRequest(PeerIdentity self, Member target, PeerChannel channel) => CreateProbe(self) with
     {
-        MinVersion = MinVersion,
-        MaxVersion = MaxVersion,
         ClusterId = self.Cluster.Value,
         SenderId = self.Id.Value,
-        SenderName = self.Name,
         TargetId = target.Id.Value,
         TargetName = target.Name,
         Channel = ToHandshakeChannel(channel),
         IsReadReplica = self.IsReadReplica,
         Incarnation = self.Incarnation,
         HasOlderCopy = self.HasOlderCopy,
-        ClientAddress = self.ClientAddress,
-        PeerAddress = self.PeerAddress,
     };
 
     /// <summary>Creates the request that opens the bootstrap channel to another initial member.</summary>
-    public static HandshakeRequest CreateBootstrapRequest(PeerIdentity self, string targetName) => new()
-    {
-        MinVersion = MinVersion,
-        MaxVersion = MaxVersion,
-        SenderName = self.Name,
-        TargetName = targetName,
-        Channel = HandshakeChannel.Bootstrap,
-        ClientAddress = self.ClientAddress,
-        PeerAddress = self.PeerAddress,
-    };
+    public static HandshakeRequest CreateBootstrapRequest(PeerIdentity self, string targetName) =>
+        CreateProbe(self) with { TargetName = targetName, Channel = HandshakeChannel.Bootstrap };
 
     /// <summary>Creates a probe: a request for the acceptor's name, stage and cluster.</summary>
     public static HandshakeRequest CreateProbe(PeerIdentity sender) => new()
@@ -107,7 +94,7 @@ public static class HandshakeRules
             return Accept(request, self);
         }
 
-        if (!string.Equals(request.TargetName, self.Name, StringComparison.Ordinal))
+        if (request.TargetName != self.Name)
         {
             return Refuse(self, HandshakeRefusal.Target, $"this is {self.Name}, not {request.TargetName}");
         }
@@ -134,7 +121,7 @@ public static class HandshakeRules
             throw ToException(response);
         }
 
-        bool isExpected = string.Equals(response.Name, request.TargetName, StringComparison.Ordinal)
+        bool isExpected = response.Name == request.TargetName
             && (request.Channel == HandshakeChannel.Bootstrap || (response.NodeId == request.TargetId && response.ClusterId == request.ClusterId));
         if (!isExpected)
         {
@@ -194,7 +181,7 @@ public static class HandshakeRules
 
         // An unknown sender with the right cluster id may be a new member that this node has not learned about yet.
         Member? sender = members.Find(senderId);
-        if (senderId.IsNone || senderId == self.Id || (sender is not null && !string.Equals(sender.Name, request.SenderName, StringComparison.Ordinal)))
+        if (senderId.IsNone || senderId == self.Id || (sender is not null && sender.Name != request.SenderName))
         {
             return Refuse(self, HandshakeRefusal.Sender, $"cluster {self.Cluster} has no other member {request.SenderName} with the id {request.SenderId}");
         }

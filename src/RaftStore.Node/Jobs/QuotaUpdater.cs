@@ -1,5 +1,4 @@
 using RaftStore.Node.Loop;
-using RaftStore.Node.Messages;
 using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
@@ -70,8 +69,7 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
         Handle(context.Self, context.Options.MemoryQuotaBytes);
         foreach (NodeId member in Members().Where(id => id != context.Self))
         {
-            ClusterStatusRequest request = new(context.Self, member, _term, context.Ids.Next());
-            rpc.TrySend<ClusterStatusResponse>(request, _nextRoundMs, response => Handle(member, response?.MemoryQuotaBytes));
+            rpc.AskStatus(member, _nextRoundMs, response => Handle(member, response?.MemoryQuotaBytes));
         }
     }
 

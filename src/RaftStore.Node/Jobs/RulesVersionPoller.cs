@@ -1,5 +1,4 @@
 using RaftStore.Node.Loop;
-using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Jobs;
 
@@ -22,12 +21,8 @@ internal sealed class RulesVersionPoller(LoopContext context, PeerRpc rpc) : Loo
                 continue;
             }
 
-            ClusterStatusRequest request = new(context.Self, member, context.Core.Term, context.Ids.Next());
             long deadlineMs = context.NowMs + context.Options.Raft.MinElectionTimeoutMs;
-            if (!rpc.TrySend<ClusterStatusResponse>(request, deadlineMs, response => Record(member, response?.MaxRulesVersion)))
-            {
-                Record(member, newest: null);
-            }
+            rpc.AskStatus(member, deadlineMs, response => Record(member, response?.MaxRulesVersion));
         }
 
         void Record(NodeId member, RulesVersion? newest)

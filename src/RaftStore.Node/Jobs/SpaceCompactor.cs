@@ -1,7 +1,6 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Tables;
 using RaftStore.Node.Loop;
-using RaftStore.Node.Messages;
 using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
@@ -69,11 +68,7 @@ internal sealed class SpaceCompactor(LoopContext context, PeerRpc rpc, JobPropos
                 continue;
             }
 
-            ClusterStatusRequest request = new(context.Self, voter, context.Core.Term, context.Ids.Next());
-            if (!rpc.TrySend<ClusterStatusResponse>(request, _nextRoundMs, response => Record(response?.DiskQuotaBytes ?? 0, response?.NodeQuotaBytes ?? 0)))
-            {
-                Record(0, 0);
-            }
+            rpc.AskStatus(voter, _nextRoundMs, response => Record(response?.DiskQuotaBytes ?? 0, response?.NodeQuotaBytes ?? 0));
         }
 
         void Record(long diskQuotaBytes, long nodeQuotaBytes)

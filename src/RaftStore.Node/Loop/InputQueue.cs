@@ -129,21 +129,6 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds a control request, unless too many are queued or the node has stopped.</summary>
-    public bool TryAdd(ClusterStatusInput input) => TryAddControlRequest(input);
-
-    /// <inheritdoc cref="TryAdd(ClusterStatusInput)"/>
-    public bool TryAdd(AdminInput input) => TryAddControlRequest(input);
-
-    /// <inheritdoc cref="TryAdd(ClusterStatusInput)"/>
-    public bool TryAdd(StateCaptureInput capture) => TryAddControlRequest(capture);
-
-    /// <inheritdoc cref="TryAdd(ClusterStatusInput)"/>
-    public bool TryAdd(RulesVersionsInput input) => TryAddControlRequest(input);
-
-    /// <inheritdoc cref="TryAdd(ClusterStatusInput)"/>
-    public bool TryAdd(LeasesInput input) => TryAddControlRequest(input);
-
     /// <summary>Returns all inputs that arrived since the last call. The result is valid until the next call. Event loop only.</summary>
     public ReadOnlySpan<object> TakeAll()
     {
@@ -210,7 +195,9 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    private bool TryAddControlRequest(object input)
+    /// <summary>Adds a request that is neither a read nor a write, such as a question about leases or a change of members.</summary>
+    /// <returns>False if the node has stopped, or if too many such requests are waiting.</returns>
+    public bool TryAddControlRequest(object input)
     {
         lock (_gate)
         {

@@ -17,7 +17,6 @@ internal sealed class LogState
     private readonly LogWriter _writer;
     private readonly long _reserveBytes;
     private readonly Queue<(PersistToken Token, long Bytes)> _pending = new();
-    private long _pendingBytes;
     private long _reservedBytes;
     private long _shortfallBytes;
     private PersistToken _newest = new(long.MinValue);
@@ -51,7 +50,7 @@ internal sealed class LogState
     public bool IsIdle => _pending.Count == 0;
 
     /// <summary>Maximum log space that the pending requests may take, in bytes.</summary>
-    public long PendingBytes => _pendingBytes;
+    public long PendingBytes { get; private set; }
 
     /// <summary>The durations of the last writes.</summary>
     public SyncLatencyWindow SyncLatencyWindow { get; } = new();
@@ -106,7 +105,7 @@ internal sealed class LogState
         }
 
         _pending.Enqueue((request.Token, bytes));
-        _pendingBytes += bytes;
+        PendingBytes += bytes;
         _newest = request.Token;
         _writer.Enqueue(request);
     }
@@ -129,7 +128,7 @@ internal sealed class LogState
         while (_pending.TryPeek(out (PersistToken Token, long Bytes) first) && first.Token.Value <= completion.Token.Value)
         {
             _pending.Dequeue();
-            _pendingBytes -= first.Bytes;
+            PendingBytes -= first.Bytes;
             core.Persisted(first.Token);
         }
     }
@@ -171,7 +170,7 @@ internal sealed class LogState
         _writer.RequestPurge(index, neededAfter);
     }
 
-    private bool Leaves(long reserveBytes, long bytes) => _reservedBytes - _pendingBytes - bytes >= reserveBytes;
+    private bool Leaves(long reserveBytes, long bytes) => _reservedBytes - PendingBytes - bytes >= reserveBytes;
 
     private void Reserved(long bytes, bool makesSpace)
     {

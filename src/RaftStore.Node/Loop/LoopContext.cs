@@ -22,7 +22,7 @@ internal sealed class LoopContext
 
     public required RequestIdGenerator Ids { get; init; }
 
-    public required Counters Counters { get; init; }
+    public required NodeCounters Counters { get; init; }
 
     /// <summary>The progress of every snapshot that this leader is sending.</summary>
     public Dictionary<NodeId, SnapshotTransfer> SnapshotTransfers { get; } = [];

@@ -4,7 +4,7 @@ namespace RaftStore.Node.Loop;
 
 /// <summary>Sends messages to the other members. Event loop only.</summary>
 /// <param name="sendFailed">Called with the destination node whenever a frame cannot be sent.</param>
-internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, Counters counters, Action<NodeId> sendFailed)
+internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, NodeCounters counters, Action<NodeId> sendFailed)
 {
     private readonly List<Heartbeat> _announcements = [];
 
@@ -45,7 +45,7 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, Counte
             return true;
         }
 
-        counters.FramesDropped++;
+        counters.FrameDropped();
         sendFailed(to);
         return false;
     }

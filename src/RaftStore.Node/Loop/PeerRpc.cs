@@ -33,6 +33,17 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
         return true;
     }
 
+    /// <summary>Asks another member for its status.</summary>
+    /// <param name="callback">Gets null at once if the request cannot be sent, and at the deadline if it has no response.</param>
+    public void AskStatus(NodeId member, long deadlineMs, Action<ClusterStatusResponse?> callback)
+    {
+        ClusterStatusRequest request = new(context.Self, member, context.Core.Term, context.Ids.Next());
+        if (!TrySend(request, deadlineMs, callback))
+        {
+            callback(null);
+        }
+    }
+
     public override long DueMs => _pending.Count == 0 ? Never : _pending.Min(call => call.DeadlineMs);
 
     /// <summary>Stops waiting for a response.</summary>

@@ -11,10 +11,10 @@ internal sealed class RequestIdGenerator
     /// <summary>Creates a generator whose ids depend on the configured seed, the start time, the term and the node id.</summary>
     public RequestIdGenerator(RaftOptions options, RaftInitialState initial)
     {
-        _random = Mix(options.Seed);
-        _random = Mix(_random ^ (ulong)initial.NowMs);
-        _random = Mix(_random ^ (ulong)initial.HardState.Term);
-        _random = Mix(_random ^ options.Id.Value);
+        _random = SplitMix64.Mix(options.Seed);
+        _random = SplitMix64.Mix(_random ^ (ulong)initial.NowMs);
+        _random = SplitMix64.Mix(_random ^ (ulong)initial.HardState.Term);
+        _random = SplitMix64.Mix(_random ^ options.Id.Value);
         NextRun();
     }
 
@@ -36,20 +36,8 @@ internal sealed class RequestIdGenerator
     // Use only 30 bits of an id's upper half, because FrameDecoder rejects larger ids.
     private void NextRun()
     {
-        _random = Mix(_random);
+        _random = SplitMix64.Mix(_random);
         _run = (_random & 0x3FFF_FFFF) << 32;
         _next = 0;
-    }
-
-    // The SplitMix64 finalizer, in which every input bit affects every output bit.
-    private static ulong Mix(ulong value)
-    {
-        unchecked
-        {
-            value += 0x9E3779B97F4A7C15;
-            value = (value ^ (value >> 30)) * 0xBF58476D1CE4E5B9;
-            value = (value ^ (value >> 27)) * 0x94D049BB133111EB;
-            return value ^ (value >> 31);
-        }
     }
 }

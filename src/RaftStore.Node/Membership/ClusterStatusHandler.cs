@@ -19,23 +19,14 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
 
     private void Handle(ClusterStatusInput input)
     {
-        if (!TryQueryLeader(input))
+        if (context.IsLeader || context.Core.Leader.IsNone)
         {
             context.Respond(input.Completion, LocalView());
-        }
-    }
-
-    private bool TryQueryLeader(ClusterStatusInput input)
-    {
-        RaftNode core = context.Core;
-        if (context.IsLeader || core.Leader.IsNone)
-        {
-            return false;
+            return;
         }
 
-        ClusterStatusRequest request = new(context.Self, core.Leader, core.Term, context.Ids.Next());
         long deadlineMs = Math.Min(input.DeadlineMs, context.NowMs + TimeoutMs);
-        return rpc.TrySend<ClusterStatusResponse>(request, deadlineMs, response => context.Respond(input.Completion, response?.View ?? LocalView()));
+        rpc.AskStatus(context.Core.Leader, deadlineMs, response => context.Respond(input.Completion, response?.View ?? LocalView()));
     }
 
     /// <summary>Handles another member's request. A status request changes nothing, so duplicates are harmless.</summary>

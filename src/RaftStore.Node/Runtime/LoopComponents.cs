@@ -19,7 +19,6 @@ internal sealed class LoopComponents
     private readonly LogState _log;
     private readonly HeldMessages _held;
     private readonly WritePath _writes;
-    private readonly ReadPath _reads;
     private readonly PeerRpc _rpc;
 
     public LoopComponents(
@@ -39,7 +38,7 @@ internal sealed class LoopComponents
         _rpc = new PeerRpc(context, start.Microseconds);
         _writes = new WritePath(context, _log, leaderless, writePool, start.Microseconds);
         Applier = new Applier(start, context, _writes);
-        _reads = new ReadPath(context, leaderless, Applier);
+        Reads = new ReadPath(context, leaderless, Applier);
         LogRetention retention = new(context, _log);
         SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.InitialMembers);
         SnapshotDispatcher dispatcher = new(context, _log, retention, snapshots, workers.Snapshots);
@@ -77,20 +76,20 @@ internal sealed class LoopComponents
             new RulesVersionPoller(context, _rpc),
             quota,
             checker,
-            _reads,
+            Reads,
             repair,
             new Checkpointer(context, Applier, start.Log),
-            new WaiterDeadlines(context, _writes, _reads),
+            new WaiterDeadlines(context, _writes, Reads),
         ];
 
-        Ready = new ReadyHandler(context, _log, _held, _reads, (dispatcher, installer), workers.LogFetch);
+        Ready = new ReadyHandler(context, _log, _held, Reads, (dispatcher, installer), workers.LogFetch);
         StatusPublisher = new StatusPublisher(context, _log, repair, snapshots);
     }
 
     /// <summary>All components, in the order in which an iteration calls each method.</summary>
     public LoopComponent[] InOrder { get; }
 
-    public ReadPath Reads => _reads;
+    public ReadPath Reads { get; }
 
     public Applier Applier { get; }
 
@@ -99,7 +98,7 @@ internal sealed class LoopComponents
     public StatusPublisher StatusPublisher { get; }
 
     public EventLoopStats Load => new(
-        _log.PendingBytes, _held.Count, _writes.Count, _reads.Count, _reads.ConfirmedGroups, _rpc.Count, _writes.RememberedSenders);
+        _log.PendingBytes, _held.Count, _writes.Count, Reads.Count, Reads.ConfirmedGroups, _rpc.Count, _writes.RememberedSenders);
 
     /// <summary>Creates the proposer for one background job.</summary>
     public JobProposer CreateProposer() => new(_context, _log, Applier);

@@ -18,7 +18,6 @@ public sealed class Replica
     private readonly ActivitySource? _tracing;
     private readonly InputQueue _inputs;
     private readonly FrameDecoder _decoder;
-    private readonly Counters _counters = new();
     private readonly WaiterPool<WriteWaiter> _writePool = new(pool => new WriteWaiter(pool));
     private readonly WaiterPool<ReadWaiter> _readPool = new(pool => new ReadWaiter(pool));
     private readonly EventLoop _loop;
@@ -39,10 +38,10 @@ public sealed class Replica
             Options = options,
             Core = Core,
             Inputs = _inputs,
-            Outbox = new Outbox(options.Cluster, transport, _counters, ReportSendFailure),
+            Outbox = new Outbox(options.Cluster, transport, Counters, ReportSendFailure),
             Deadlines = new TimerWheel(start.Initial.NowMs),
             Ids = new RequestIdGenerator(options.Raft, start.Initial),
-            Counters = _counters,
+            Counters = Counters,
             NowMs = start.Initial.NowMs,
         };
         _loop = new EventLoop(context, new LoopComponents(context, start, (SnapshotWorker, LogFetchWorker), latest, _writePool));
@@ -67,14 +66,7 @@ public sealed class Replica
     public LogFetchWorker LogFetchWorker { get; }
 
     /// <summary>The node's counters, accumulated since the node started.</summary>
-    public NodeCounters Counters => _counters.Read(_inputs.Waiters);
-
-    /// <summary>The total time spent applying entries, in microseconds. The apply time includes any time spent waiting for the store's lock or for a
-    /// processor.</summary>
-    public long ApplyTimeUs => _counters.ApplyTimeUs;
-
-    /// <summary>How many snapshots this replica has taken and installed since its start. Event loop only.</summary>
-    internal (long Taken, long Installed) Snapshots => (_counters.SnapshotsTaken, _counters.SnapshotsInstalled);
+    public NodeCounters Counters { get; } = new();
 
     /// <summary>How many writes and reads the event loop has completed since the start. Requests refused before they were queued are not counted. Event loop
     /// only.</summary>
@@ -84,7 +76,7 @@ public sealed class Replica
     public static int MaxCommandBytes => ForwardCodec.MaxCommandBytes;
 
     /// <summary>Unfinished requests from callers here and on other nodes.</summary>
-    internal int Waiters => _inputs.Waiters;
+    public int Waiters => _inputs.Waiters;
 
     /// <summary>Opens a read scope on the applied state; see <see cref="KvStore.OpenReader"/>.</summary>
     /// <returns>The reader, or null while a snapshot is being loaded.</returns>
@@ -159,8 +151,8 @@ public sealed class Replica
     /// <summary>Asks the leader for the status of all members. Without a leader, returns this node's own view.</summary>
     public ValueTask<ClusterView> DescribeClusterAsync(long deadlineMs)
     {
-        ClusterStatusInput input = new(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
-        return new ValueTask<ClusterView>(_inputs.TryAdd(input) ? input.Completion.Task : Task.FromResult(LastView()));
+        ClusterStatusInput input = new(new(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
+        return new ValueTask<ClusterView>(_inputs.TryAddControlRequest(input) ? input.Completion.Task : Task.FromResult(LastView()));
     }
 
     /// <summary>Asks every member for its newest supported rules version. Waits for responses for at most the minimum election timeout.</summary>
@@ -168,7 +160,7 @@ public sealed class Replica
     public ValueTask<IReadOnlyDictionary<NodeId, RulesVersion>?> PollRulesAsync()
     {
         RulesVersionsInput input = new(new(TaskCreationOptions.RunContinuationsAsynchronously));
-        return _inputs.TryAdd(input) ? new(input.Completion.Task) : default;
+        return _inputs.TryAddControlRequest(input) ? new(input.Completion.Task) : default;
     }
 
     /// <summary>Asks the leader about leases that are renewed in its memory (ADR 42).</summary>
@@ -179,15 +171,15 @@ public sealed class Replica
     public ValueTask<LeaseReport?> AskAboutLeasesAsync(long[] leases, bool renews, long deadlineMs)
     {
         LeasesInput input = new(leases, renews, new(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
-        return _inputs.TryAdd(input) ? new(input.Completion.Task) : default;
+        return _inputs.TryAddControlRequest(input) ? new(input.Completion.Task) : default;
     }
 
     /// <summary>Captures the applied state at its current index. The caller must dispose of the result.</summary>
     /// <returns>The captured state. The result is null if the node is stopping, is quarantined or has no state, or if too many requests are queued.</returns>
     public ValueTask<CapturedState?> CaptureAsync()
     {
-        StateCaptureInput capture = new(new TaskCompletionSource<CapturedState?>(TaskCreationOptions.RunContinuationsAsynchronously));
-        return _inputs.TryAdd(capture) ? new ValueTask<CapturedState?>(capture.Completion.Task) : ValueTask.FromResult<CapturedState?>(null);
+        StateCaptureInput capture = new(new(TaskCreationOptions.RunContinuationsAsynchronously));
+        return _inputs.TryAddControlRequest(capture) ? new ValueTask<CapturedState?>(capture.Completion.Task) : ValueTask.FromResult<CapturedState?>(null);
     }
 
     /// <summary>Changes the cluster's members through the leader. Completes when the change is committed and the configuration is no longer joint. If another
@@ -216,14 +208,14 @@ public sealed class Replica
         string? error = _decoder.TryDecode(from, channel, frame, out Message? message) ?? CheckCommands(message);
         if (error is not null)
         {
-            _counters.FrameRefused();
+            Counters.FrameRefused();
             return error;
         }
 
         bool isQueued = message is ForwardRequest request ? _inputs.TryAdd(request, frame.Length) : _inputs.TryAddFrame(message!, frame.Length);
         if (!isQueued)
         {
-            _counters.FrameDroppedAtQueue();
+            Counters.FrameDropped();
         }
 
         return null;
@@ -348,8 +340,8 @@ public sealed class Replica
 
     private ValueTask<AdminOutcome> SubmitAdminAction(AdminAction action, long deadlineMs)
     {
-        AdminInput input = new(action, new TaskCompletionSource<AdminOutcome>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
-        return new ValueTask<AdminOutcome>(_inputs.TryAdd(input)
+        AdminInput input = new(action, new(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
+        return new ValueTask<AdminOutcome>(_inputs.TryAddControlRequest(input)
             ? input.Completion.Task : Task.FromResult(new AdminOutcome(AdminResult.Overloaded, NodeId.None)));
     }
 

@@ -5,7 +5,14 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable snapshot. Event loop only.</summary>
-internal sealed class SnapshotScheduler : LoopComponent
+internal sealed class SnapshotScheduler(
+    LoopContext context,
+    Applier applier,
+    LogState log,
+    LogRetention retention,
+    SnapshotWorker worker,
+    SnapshotFile? latest,
+    Configuration initialMembers) : LoopComponent
 {
     /// <summary>The minimum time between snapshot attempts while the disk is full. The pause between attempts also gives an operator time to free disk
     /// space.</summary>
@@ -34,12 +41,6 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>Snapshots that take less time than this are not staggered.</summary>
     private const long MinStaggerMs = 100;
 
-    private readonly LoopContext _context;
-    private readonly Applier _applier;
-    private readonly LogState _log;
-    private readonly LogRetention _retention;
-    private readonly SnapshotWorker _worker;
-    private readonly Configuration _initialMembers;
     private SaveSnapshotJob? _saving;
     private long _triedBytes = long.MaxValue;
     private long _savedSteps;
@@ -47,7 +48,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     private long _burstEndMs = long.MinValue;
     private long _nextCheckMs;
     private (long Bytes, long UntilMs) _incoming;
-    private long _latestBytes;
+    private long _latestBytes = latest?.Metadata.LengthBytes ?? 0;
 
     // The size of the state in the newest snapshot; null if that snapshot was loaded or received.
     private long? _savedStateBytes;
@@ -55,95 +56,76 @@ internal sealed class SnapshotScheduler : LoopComponent
     private long? _dueSinceMs;
     private bool _isLatestDamaged;
 
-    public SnapshotScheduler(
-        LoopContext context,
-        Applier applier,
-        LogState log,
-        LogRetention retention,
-        SnapshotWorker worker,
-        SnapshotFile? latest,
-        Configuration initialMembers)
-    {
-        _context = context;
-        _applier = applier;
-        _log = log;
-        _retention = retention;
-        _worker = worker;
-        _initialMembers = initialMembers;
-        LatestIndex = latest?.Metadata.LastIncluded.Index ?? 0;
-        _latestBytes = latest?.Metadata.LengthBytes ?? 0;
-    }
-
     /// <summary>The last entry in the newest durable snapshot; 0 if there is none.</summary>
-    public long LatestIndex { get; private set; }
+    public long LatestIndex { get; private set; } = latest?.Metadata.LastIncluded.Index ?? 0;
 
     /// <summary>True if a snapshot is due: the log is long or slow to replay, the newest snapshot or the log is damaged, or the disk is nearly full. On a full
     /// disk, taking a snapshot after deletions frees the space of the log and the old snapshot.</summary>
     public bool IsDue => (IsUrgent || IsLogLong(1) || IsSlowToReplay)
-        && _saving is null && _applier.Last.Index > LatestIndex && (_context.NowMs >= _notBeforeMs || HasShrunk);
+        && _saving is null && applier.Last.Index > LatestIndex && (context.NowMs >= _notBeforeMs || HasShrunk);
 
     /// <summary>True if a due snapshot must start at once, instead of being staggered with the other members' snapshots.</summary>
-    private bool IsUrgent => _isLatestDamaged || _retention.DamagedBeforeIndex > LatestIndex || !_log.HasSpace || _log.IsDueForTightDisk || IsLogLong(2);
+    private bool IsUrgent => _isLatestDamaged || retention.DamagedBeforeIndex > LatestIndex || !log.HasSpace || log.IsDueForTightDisk || IsLogLong(2);
 
     /// <summary>How long this node delays a snapshot that is due but not urgent. All members have the same log, so their snapshots become due at the same
     /// moment. The voters write their snapshots one after another, in id order, so that the voters that are not writing a snapshot can still commit
     /// quickly.</summary>
-    private long StaggerMs => _applier.Store?.SnapshotBytes * 1000 / _context.Options.SnapshotBytesPerSecond is >= MinStaggerMs and long durationMs
-        ? durationMs * Math.Max(0, _context.Core.AppliedConfiguration.AllVoterIds.IndexOf(_context.Self)) : 0;
+    private long StaggerMs => applier.Store?.SnapshotBytes * 1000 / context.Options.SnapshotBytesPerSecond is >= MinStaggerMs and long durationMs
+        ? durationMs * Math.Max(0, context.Core.AppliedConfiguration.AllVoterIds.IndexOf(context.Self)) : 0;
 
     /// <summary>The approximate size of the newest snapshot with its values decompressed. The work of writing a snapshot depends on this size.</summary>
-    private long LatestStateBytes => Math.Max(_latestBytes, _savedStateBytes ?? _applier.Store?.InitialSnapshotBytes ?? 0);
+    private long LatestStateBytes => Math.Max(_latestBytes, _savedStateBytes ?? applier.Store?.InitialSnapshotBytes ?? 0);
 
-    private bool IsSlowToReplay => _applier.Store is { } store
-        && store.Steps - _savedSteps > Math.Max(_context.Options.SnapshotSteps, store.VersionCount / 2) * (_context.NowMs < _burstEndMs ? BurstFactor : 1);
+    private bool IsSlowToReplay => applier.Store is { } store
+        && store.Steps - _savedSteps > Math.Max(context.Options.SnapshotSteps, store.VersionCount / 2) * (context.NowMs < _burstEndMs ? BurstFactor : 1);
 
     /// <summary>True if a new snapshot would be less than half the size of the latest snapshot. A smaller snapshot may fit on a follower that is short of disk
     /// space.</summary>
-    private bool IsMuchSmallerNow => _applier.Store is { } store && store.SnapshotBytes < LatestStateBytes / 2 && _applier.Last.Index > LatestIndex
-        && KnowsMembers && _context.NowMs >= _notBeforeMs;
+    private bool IsMuchSmallerNow => applier.Store is { } store && store.SnapshotBytes < LatestStateBytes / 2 && applier.Last.Index > LatestIndex
+        && KnowsMembers && context.NowMs >= _notBeforeMs;
 
     /// <summary>True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.</summary>
-    private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
+    private bool HasShrunk => applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
     /// <summary>True if this node knows the members as of its applied state. A newly joined node does not know them until it has applied a configuration entry.
     /// At first, a new node has only the member list that it received on joining. The member list from the time of joining is newer than the applied state, so
     /// a snapshot must not record it.</summary>
-    private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
+    private bool KnowsMembers => !initialMembers.IsLearner(context.Self) || !ReferenceEquals(context.Core.AppliedConfiguration, initialMembers);
 
     public override long DueMs => _dueSinceMs is null && _saving is null ? Never : NextTick;
 
     public override void Register(InputRouter inputs)
     {
-        inputs.Add<StateCaptureInput>(capture => _context.Respond(capture.Completion, Capture(ReaderKind.Backup)));
+        inputs.Add<StateCaptureInput>(capture => context.Respond(capture.Completion, Capture(ReaderKind.Backup)));
         inputs.Add<SnapshotSavedEvent>(Handle);
         inputs.Add<SnapshotSaveFailedEvent>(Handle);
-        inputs.Add<SnapshotNoSpaceEvent>(needs => _incoming = (needs.NeededBytes, _context.NowMs + IncomingReserveMs));
+        inputs.Add<SnapshotNoSpaceEvent>(needs => _incoming = (needs.NeededBytes, context.NowMs + IncomingReserveMs));
         inputs.Add<DamagedSnapshot>(Handle);
         inputs.Add<DamagedLog>(Handle);
     }
 
     public override void Tick()
     {
-        _retention.ReleaseWhenDue(LatestIndex);
-        _saving?.Space.IsUrgent = _applier.IsMemoryShort && _applier.Store!.HasGarbage;
+        retention.ReleaseWhenDue(LatestIndex);
+        _saving?.Space.IsUrgent = applier.IsMemoryShort && applier.Store!.HasGarbage;
 
         // While a snapshot is being loaded there is no store. Reset the saved step count, because the loaded store will count its steps from 0.
-        _savedSteps = _applier.Store is null ? 0 : _savedSteps;
-        if (_context.NowMs >= _nextCheckMs && _applier.Store is { } store)
+        _savedSteps = applier.Store is null ? 0 : _savedSteps;
+        if (context.NowMs >= _nextCheckMs && applier.Store is { } store)
         {
-            _nextCheckMs = _context.NowMs + CheckIntervalMs;
-            bool isBurst = (store.Steps - _checkedSteps) * (BurstWindowMs / CheckIntervalMs) > _context.Options.SnapshotSteps;
-            (_checkedSteps, _burstEndMs) = (store.Steps, isBurst ? _context.NowMs + BurstPauseMs : _burstEndMs);
+            _nextCheckMs = context.NowMs + CheckIntervalMs;
+            bool isBurst = (store.Steps - _checkedSteps) * (BurstWindowMs / CheckIntervalMs) > context.Options.SnapshotSteps;
+            (_checkedSteps, _burstEndMs) = (store.Steps, isBurst ? context.NowMs + BurstPauseMs : _burstEndMs);
 
             // Entries that are accepted but not yet applied will add to the size of the state.
-            long stateBytes = store.SnapshotBytes + _context.Core.UnappliedBytes;
-            long neededBytes = (_saving?.Space ?? SpaceFor(stateBytes)).NeededBytes(stateBytes, _context.Options.LogReserveBytes);
-            _log.LeaveFree(_context.NowMs < _incoming.UntilMs ? Math.Max(neededBytes, _incoming.Bytes) : neededBytes);
+            long stateBytes = store.SnapshotBytes + context.Core.UnappliedBytes;
+            long neededBytes = (_saving?.Space ?? SpaceFor(stateBytes)).NeededBytes(stateBytes, context.Options.LogReserveBytes);
+            log.LeaveFree(context.NowMs < _incoming.UntilMs ? Math.Max(neededBytes, _incoming.Bytes) : neededBytes);
 
             // The disk must hold the previous snapshot, the next one, and the log between them. If the next one does not fit, the state is too large in any
             // case. Compacting is useless if even the keys alone have no room.
-            long quotaBytes = (_log.UsableBytes + _latestBytes + (_saving?.Space.WrittenBytes ?? 0)) / 3;
-            _context.DiskQuotaBytes = _log.Shortage is not { FreeBytes: var freeBytes } ? Math.Max(1, quotaBytes)
+            long quotaBytes = (log.UsableBytes + _latestBytes + (_saving?.Space.WrittenBytes ?? 0)) / 3;
+            context.DiskQuotaBytes = log.Shortage is not { FreeBytes: var freeBytes } ? Math.Max(1, quotaBytes)
                 : freeBytes <= store.Current.LiveBytes ? 0 : Math.Max(1, Math.Min(quotaBytes, store.SnapshotBytes - 1));
         }
     }
@@ -152,15 +134,15 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// correct data.</summary>
     public override void EndIteration()
     {
-        _dueSinceMs = _context.Divergence is null && IsDue && KnowsMembers ? _dueSinceMs ?? _context.NowMs : null;
-        if (_dueSinceMs is { } sinceMs && (IsUrgent || _context.NowMs - sinceMs >= StaggerMs))
+        _dueSinceMs = context.Divergence is null && IsDue && KnowsMembers ? _dueSinceMs ?? context.NowMs : null;
+        if (_dueSinceMs is { } sinceMs && (IsUrgent || context.NowMs - sinceMs >= StaggerMs))
         {
             Save();
         }
     }
 
     /// <summary>True if <see cref="Provide"/> can use the existing snapshot, or can take a new snapshot now.</summary>
-    public bool CanProvide(long minIndex) => minIndex <= _applier.Last.Index && (minIndex <= LatestIndex || _context.NowMs >= _notBeforeMs);
+    public bool CanProvide(long minIndex) => minIndex <= applier.Last.Index && (minIndex <= LatestIndex || context.NowMs >= _notBeforeMs);
 
     /// <summary>Ensures that a snapshot covers the log at least up to <c>minIndex</c>.</summary>
     /// <returns>The last log index in the snapshot, whether the snapshot is finished or still in progress; null if no snapshot can be taken now.</returns>
@@ -196,41 +178,41 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    private bool IsLogLong(int factor) => _log.LengthBytes / factor > Math.Max(_context.Options.SnapshotLogBytes, LatestStateBytes);
+    private bool IsLogLong(int factor) => log.LengthBytes / factor > Math.Max(context.Options.SnapshotLogBytes, LatestStateBytes);
 
     private void Handle(SnapshotSavedEvent saved)
     {
         Ended(saved.Metadata);
-        _context.Counters.SnapshotsTaken++;
-        if (_log.IsDiskFilling)
+        context.Counters.SnapshotsTaken++;
+        if (log.IsDiskFilling)
         {
             // Delay the next snapshot until the log is purged and the free space has been checked again.
-            _notBeforeMs = Math.Max(_notBeforeMs, _context.NowMs + SettleMs);
-            _worker.Enqueue(new CancelOldSendsJob());
+            _notBeforeMs = Math.Max(_notBeforeMs, context.NowMs + SettleMs);
+            worker.Enqueue(new CancelOldSendsJob());
         }
 
         RecordLatest(saved.Metadata);
         _savedStateBytes = _triedBytes;
-        _retention.Purge(LatestIndex);
+        retention.Purge(LatestIndex);
     }
 
     private void Handle(SnapshotSaveFailedEvent failed)
     {
         Ended(failed.Metadata);
-        _context.Counters.SnapshotsFailed++;
-        bool canReleaseLog = _log.BaseIndex < LatestIndex;
-        _notBeforeMs = _context.NowMs + (canReleaseLog ? LogRetention.ReleaseMs : RetryMs);
+        context.Counters.SnapshotsFailed++;
+        bool canReleaseLog = log.BaseIndex < LatestIndex;
+        _notBeforeMs = context.NowMs + (canReleaseLog ? LogRetention.ReleaseMs : RetryMs);
         if (canReleaseLog)
         {
             // Entries retained for followers may have filled the disk. Delete the entries kept for followers, which can catch up from a snapshot instead.
-            _log.Release(LatestIndex, long.MaxValue);
+            log.Release(LatestIndex, long.MaxValue);
         }
     }
 
     /// <summary>Handles damage to the newest snapshot on disk. The node writes a new snapshot from the state in memory.</summary>
     private void Handle(DamagedSnapshot damaged)
     {
-        _context.DamagedSnapshot = damaged;
+        context.DamagedSnapshot = damaged;
         if (damaged.LastIncluded.Index == LatestIndex)
         {
             LatestIndex = 0;
@@ -242,13 +224,13 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// them.</summary>
     private void Handle(DamagedLog damaged)
     {
-        _context.DamagedLog = damaged;
-        _retention.Damaged(damaged, LatestIndex);
+        context.DamagedLog = damaged;
+        retention.Damaged(damaged, LatestIndex);
     }
 
     /// <summary>Captures the current state with its metadata. Returns null if the state must not be used.</summary>
-    private CapturedState? Capture(ReaderKind kind) => _context.StateRefusal == RefusalReason.None && _applier.Store?.OpenReader(kind) is { } reader
-        ? new(reader, new SnapshotMetadata(_applier.Last, _applier.ClusterTimeMs, _context.Core.AppliedConfiguration, LengthBytes: 0), _applier.Dropped)
+    private CapturedState? Capture(ReaderKind kind) => context.StateRefusal == RefusalReason.None && applier.Store?.OpenReader(kind) is { } reader
+        ? new(reader, new SnapshotMetadata(applier.Last, applier.ClusterTimeMs, context.Core.AppliedConfiguration, LengthBytes: 0), applier.Dropped)
         : null;
 
     private void Save()
@@ -258,19 +240,19 @@ internal sealed class SnapshotScheduler : LoopComponent
             return;
         }
 
-        if (!_log.HasSpace)
+        if (!log.HasSpace)
         {
-            _notBeforeMs = _context.NowMs + RetryMs;
+            _notBeforeMs = context.NowMs + RetryMs;
         }
 
-        _triedBytes = _applier.Store!.SnapshotBytes;
-        _savedSteps = _applier.Store.Steps;
+        _triedBytes = applier.Store!.SnapshotBytes;
+        _savedSteps = applier.Store.Steps;
         _saving = new SaveSnapshotJob(captured.Reader, captured.Metadata, SpaceFor(_triedBytes));
-        _worker.Enqueue(_saving);
+        worker.Enqueue(_saving);
     }
 
     /// <summary>Creates the disk space estimator for a snapshot of the given size.</summary>
-    private SnapshotSpaceEstimator SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
+    private SnapshotSpaceEstimator SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + log.PurgeableBytes);
 
     // Clear _saving only if it still refers to the given snapshot, because this node may already have started a newer snapshot for a follower.
     private void Ended(SnapshotMetadata metadata)

@@ -29,7 +29,7 @@ internal sealed class Applier
     private readonly LoopContext _context;
     private readonly RaftNode _core;
     private readonly WritePath _writes;
-    private readonly Counters _counters;
+    private readonly NodeCounters _counters;
     private readonly Func<long> _microseconds;
     private CancellationTokenSource _dropped = new();
     private volatile KvStore? _store;

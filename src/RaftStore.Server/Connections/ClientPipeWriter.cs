@@ -9,7 +9,9 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Writes the responses of one connection. When the buffer is full and the server must wait for the client, the connection takes a permit from
 /// <see cref="MemoryBudget.SendBuffers"/>. It is closed only if the client stalls.</summary>
-internal sealed class ClientPipeWriter : LargeBufferWriter, IDuplexPipe, IEvictable
+internal sealed class ClientPipeWriter(
+    ConnectionContext connection, ClientId client, MemoryLimiter buffers, ClientByteCounter? meter, ActiveClientCounter recent)
+    : LargeBufferWriter(connection.Transport.Output), IDuplexPipe, IEvictable
 {
     /// <summary>The most memory that a waiting connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, and other overhead.</summary>
     public const int BufferBytes = 160 << 10;
@@ -17,26 +19,13 @@ internal sealed class ClientPipeWriter : LargeBufferWriter, IDuplexPipe, IEvicta
     /// <summary>Bytes are not held back beyond this: three TLS records, which fit into one 64 KiB packet of TCP segmentation offload.</summary>
     private const int BatchBytes = 48 << 10;
 
-    private readonly ConnectionContext _connection;
-    private readonly MemoryLimiter _buffers;
-    private readonly ClientByteCounter? _meter;
-    private ClientId _client;
+    private ClientId _client = client;
 
     /// <summary>What <see cref="SentBytes"/> will be when the announced bytes are sent.</summary>
     private long _expectedBytes;
 
-    private ClientPipeWriter(ConnectionContext connection, ClientId client, MemoryLimiter buffers, ClientByteCounter? meter, ActiveClientCounter recent)
-        : base(connection.Transport.Output)
-    {
-        _connection = connection;
-        _client = client;
-        _buffers = buffers;
-        _meter = meter;
-        Input = new ClientPipeReader(connection.Transport.Input, meter, recent);
-    }
-
     /// <inheritdoc/>
-    public PipeReader Input { get; }
+    public PipeReader Input { get; } = new ClientPipeReader(connection.Transport.Input, meter, recent);
 
     /// <inheritdoc/>
     public PipeWriter Output => this;
@@ -62,12 +51,12 @@ internal sealed class ClientPipeWriter : LargeBufferWriter, IDuplexPipe, IEvicta
 
     /// <inheritdoc/>
     /// <remarks>The connection is aborted on the thread pool, because Kestrel holds a lock while it flushes.</remarks>
-    public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
+    public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static open => open.Abort(), connection, preferLocal: false);
 
     /// <summary>Records who sends a request. An account stays on record, or it could get a second share of memory by leaving out its credentials.</summary>
     public void NoteClient(ClientId client)
     {
-        _meter?.Client = client;
+        meter?.Client = client;
         if (client.Account != 0)
         {
             _client = client;
@@ -78,12 +67,12 @@ internal sealed class ClientPipeWriter : LargeBufferWriter, IDuplexPipe, IEvicta
     public bool CanWait()
     {
         // A quarter of the capacity always has room, so most responses need no lock.
-        if (_buffers.UsedBytes + BufferBytes <= _buffers.CapacityBytes / 4)
+        if (buffers.UsedBytes + BufferBytes <= buffers.CapacityBytes / 4)
         {
             return true;
         }
 
-        using MemoryLimiter.Permit? permit = _buffers.TryAcquire(this, BufferBytes);
+        using MemoryLimiter.Permit? permit = buffers.TryAcquire(this, BufferBytes);
         return permit is not null;
     }
 
@@ -99,7 +88,7 @@ internal sealed class ClientPipeWriter : LargeBufferWriter, IDuplexPipe, IEvicta
             return default;
         }
 
-        _meter?.Sent(unsent);
+        meter?.Sent(unsent);
         SentBytes += unsent;
         ValueTask<FlushResult> sending = base.FlushAsync(cancellationToken);
         return sending.IsCompleted ? sending : WaitAsync(sending);
@@ -108,7 +97,7 @@ internal sealed class ClientPipeWriter : LargeBufferWriter, IDuplexPipe, IEvicta
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending)
     {
-        using MemoryLimiter.Permit permit = _buffers.AcquireAnyway(this, BufferBytes);
+        using MemoryLimiter.Permit permit = buffers.AcquireAnyway(this, BufferBytes);
         return await sending;
     }
 }

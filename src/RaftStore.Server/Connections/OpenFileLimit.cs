@@ -1,3 +1,5 @@
+using RaftStore.Contracts;
+
 namespace RaftStore.Server.Connections;
 
 /// <summary>Limits connections by the number of files that the process may open. The runtime ends a process that runs out of file descriptors.</summary>
@@ -17,7 +19,7 @@ internal static class OpenFileLimit
         // The runtime raises the soft limit to the hard limit, so read the hard limit from the second column.
         string? hard = limits.FirstOrDefault(line => line.StartsWith(LineStart, StringComparison.Ordinal))?[LineStart.Length..]
             .Split(' ', StringSplitOptions.RemoveEmptyEntries).ElementAtOrDefault(1);
-        return int.TryParse(hard, NumberStyles.None, CultureInfo.InvariantCulture, out int files) ? Math.Clamp(files - open - Reserve, 1, wanted) : wanted;
+        return Digits.TryParse(hard, out int files) ? Math.Clamp(files - open - Reserve, 1, wanted) : wanted;
     }
 
     /// <summary>Files and sockets that are open now.</summary>

@@ -43,7 +43,7 @@ internal static class ServerApp
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "raftstore" });
         builder.Services.AddSingleton(loggers);
         builder.WebHost.UseKestrelCore();
-        builder.WebHost.ConfigureKestrel(kestrel => ConfigureKestrel(kestrel, settings));
+        builder.WebHost.ConfigureKestrel(ConfigureKestrel);
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             sockets.CreateBoundListenSocket = ClientSocketOptions.Listen;
@@ -102,7 +102,7 @@ internal static class ServerApp
         }
     }
 
-    private static void ConfigureKestrel(KestrelServerOptions kestrel, ServerSettings settings)
+    private static void ConfigureKestrel(KestrelServerOptions kestrel)
     {
         ClientConnections connections = kestrel.ApplicationServices.GetRequiredService<ClientConnections>();
         kestrel.AddServerHeader = false;

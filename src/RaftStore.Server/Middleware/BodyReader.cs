@@ -141,7 +141,7 @@ internal sealed class BodyReader(MemoryBudget budget)
     /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. Without a limit, Kestrel drains a rejected body for up to
     /// five seconds. Some clients send their whole body before they read the response. If Kestrel did not drain a rejected body, a client that is still sending
     /// would get a connection reset instead of the error response.</summary>
-    private static void RemoveKestrelLimit(HttpContext context)
+    public static void RemoveKestrelLimit(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } feature)
         {

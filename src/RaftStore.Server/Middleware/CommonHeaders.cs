@@ -24,15 +24,13 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     /// <inheritdoc cref="_clusterText"/>
     public string? ClusterText => _clusterText ??= node.Cluster == ClusterId.None ? null : node.Cluster.ToString();
 
-    /// <summary>Sets the headers, with this node's latest revision.</summary>
-    public void Apply(HttpResponse response) => Apply(response, node.View?.Revision ?? 0);
-
-    /// <summary>Sets the headers, with the revision that the response refers to.</summary>
-    public void Apply(HttpResponse response, long revision)
+    /// <summary>Sets the headers, with the revision that the response refers to: by default, this node's latest.</summary>
+    public void Apply(HttpResponse response, long? revision = null)
     {
+        long shown = revision ?? node.View?.Revision ?? 0;
         LeaderHeaderCache texts = Current();
         IHeaderDictionary headers = response.Headers;
-        headers[RevisionHeader] = revision.ToString(CultureInfo.InvariantCulture);
+        headers[RevisionHeader] = shown.ToString(CultureInfo.InvariantCulture);
         headers[NodeHeader] = settings.Name;
         headers[TermHeader] = texts.TermText;
         if (ClusterText is { } cluster)

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Primitives;
+using RaftStore.Contracts;
 
 namespace RaftStore.Server.Middleware;
 
@@ -38,7 +39,7 @@ internal static class EntityTags
             }
 
             if (trimmed.Length > 2 && trimmed[0] == '"' && trimmed[^1] == '"'
-                && long.TryParse(trimmed[1..^1], NumberStyles.None, CultureInfo.InvariantCulture, out long revision))
+                && Digits.TryParse(trimmed[1..^1], out long revision))
             {
                 tag = new EntityTag(IsGiven: true, IsAny: false, revision);
                 return null;

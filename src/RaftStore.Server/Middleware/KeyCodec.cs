@@ -41,12 +41,12 @@ internal static class KeyCodec
             char symbol = text[i++];
             if (symbol == '%')
             {
-                if (i + 2 > text.Length || !char.IsAsciiHexDigit(text[i]) || !char.IsAsciiHexDigit(text[i + 1]))
+                if (i + 2 > text.Length || Convert.FromHexString(text.Slice(i, 2), target.Slice(length, 1), out _, out _) != OperationStatus.Done)
                 {
                     return KeyDecodeResult.BadPercent;
                 }
 
-                target[length++] = (byte)((HexValue(text[i]) << 4) | HexValue(text[i + 1]));
+                length++;
                 i += 2;
             }
             else
@@ -62,59 +62,22 @@ internal static class KeyCodec
     public static KeyDecodeResult DecodeBase64(ReadOnlySpan<char> text, Span<byte> target, out int length)
     {
         length = 0;
-        char[]? rented = null;
         if (text.Contains('%'))
         {
-            rented = ArrayPool<char>.Shared.Rent(text.Length);
-            int kept = UnescapePadding(text, rented);
-            if (kept < 0)
-            {
-                ArrayPool<char>.Shared.Return(rented);
-                return KeyDecodeResult.BadBase64;
-            }
-
-            text = rented.AsSpan(0, kept);
+            text = text.ToString().Replace("%3D", "=", StringComparison.OrdinalIgnoreCase);
         }
 
         // Check the alphabet first: the framework's decoder skips white space instead of rejecting it.
-        KeyDecodeResult decoding = text.ContainsAnyExcept(Base64Alphabet)
-            ? KeyDecodeResult.BadBase64
-            : Base64Url.DecodeFromChars(text, target, out _, out length) switch
-            {
-                OperationStatus.Done => KeyDecodeResult.Done,
-                OperationStatus.DestinationTooSmall => KeyDecodeResult.TooLong,
-                _ => KeyDecodeResult.BadBase64,
-            };
-        if (rented is not null)
+        if (text.ContainsAnyExcept(Base64Alphabet))
         {
-            ArrayPool<char>.Shared.Return(rented);
+            return KeyDecodeResult.BadBase64;
         }
 
-        return decoding;
-    }
-
-    private static int UnescapePadding(ReadOnlySpan<char> text, Span<char> target)
-    {
-        int kept = 0;
-        for (int i = 0; i < text.Length; i++)
+        return Base64Url.DecodeFromChars(text, target, out _, out length) switch
         {
-            if (text[i] != '%')
-            {
-                target[kept++] = text[i];
-                continue;
-            }
-
-            if (i + 2 >= text.Length || text[i + 1] != '3' || (text[i + 2] is not ('d' or 'D')))
-            {
-                return -1;
-            }
-
-            target[kept++] = '=';
-            i += 2;
-        }
-
-        return kept;
+            OperationStatus.Done => KeyDecodeResult.Done,
+            OperationStatus.DestinationTooSmall => KeyDecodeResult.TooLong,
+            _ => KeyDecodeResult.BadBase64,
+        };
     }
-
-    private static int HexValue(char digit) => char.IsAsciiDigit(digit) ? digit - '0' : (digit | 0x20) - 'a' + 10;
 }

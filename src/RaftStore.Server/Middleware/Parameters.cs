@@ -148,7 +148,7 @@ internal static class Parameters
         };
 
     private static long? ParseNumber(QueryReader given, long min, long max) =>
-        long.TryParse(given.Value, NumberStyles.None, CultureInfo.InvariantCulture, out long number) && number >= min && number <= max ? number : null;
+        Digits.TryParse(given.Value, out long number) && number >= min && number <= max ? number : null;
 
     private static string? ParseChoice(QueryReader given, string[] choices)
     {

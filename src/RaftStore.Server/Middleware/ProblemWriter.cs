@@ -1,3 +1,4 @@
+using System.Text.Encodings.Web;
 using Microsoft.AspNetCore.Connections.Features;
 using RaftStore.Contracts;
 
@@ -10,7 +11,7 @@ internal static class ProblemWriter
     private static readonly Microsoft.Extensions.Primitives.StringValues Challenges = new(["Bearer realm=\"raftstore\"", "Basic realm=\"raftstore\""]);
 
     /// <summary>JSON options with relaxed escaping, so that quotation marks in error messages stay readable.</summary>
-    public static readonly JsonWriterOptions Options = new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    public static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     /// <summary>Writes the whole response.</summary>
     /// <param name="leader">The leader's name, if known.</param>
@@ -24,7 +25,7 @@ internal static class ProblemWriter
         }
 
         bool isPlain = problem.Detail == ConsulRequests.Explanation && ConsulRequests.NeedsPlainText(context.Request);
-        byte[] body = isPlain ? System.Text.Encoding.UTF8.GetBytes(problem.Detail) : Format(problem, leader, IsWrite(context.Request.Method));
+        byte[] body = isPlain ? Encoding.UTF8.GetBytes(problem.Detail) : Format(problem, leader, IsWrite(context.Request.Method));
         response.StatusCode = problem.Type.Status;
         response.ContentType = isPlain ? "text/plain" : "application/problem+json";
         response.ContentLength = body.Length;

@@ -8,8 +8,7 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Wraps each request. Writes the error response, if any, and records the request in the metrics, the trace and the audit log.</summary>
 /// <remarks>One middleware handles errors, telemetry and auditing, because every additional async middleware costs an allocation per request.</remarks>
-internal sealed class RequestScopeMiddleware(
-    RequestDelegate next, NodeService node, CommonHeaders common, RequestTelemetry telemetry, InternalErrorReporter internalErrors)
+internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders common, RequestTelemetry telemetry, InternalErrorReporter internalErrors)
 {
     /// <summary>Runs the rest of the pipeline.</summary>
     public async Task InvokeAsync(HttpContext context)
@@ -85,7 +84,7 @@ internal sealed class RequestScopeMiddleware(
             return;
         }
 
-        common.Apply(response, problem.StoreRevision ?? node.View?.Revision ?? 0);
+        common.Apply(response, problem.StoreRevision);
         if (problem.Type == ProblemType.ShuttingDown)
         {
             // Close the connection, because the node may stop before it can respond to another request.

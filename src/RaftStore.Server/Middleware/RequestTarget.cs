@@ -2,23 +2,12 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>The raw request target, split at <c>?</c>. The decoded path is not used, because Kestrel removes dot segments and can decode two different keys to
 /// the same text.</summary>
-internal readonly struct RequestTarget
+internal readonly struct RequestTarget(string raw, int pathStart, int queryMark)
 {
     private const string KeyPrefix = "/v1/kv/";
 
-    private readonly string _raw;
-    private readonly int _pathStart;
-    private readonly int _queryMark;
-
-    private RequestTarget(string raw, int pathStart, int queryMark)
-    {
-        _raw = raw;
-        _pathStart = pathStart;
-        _queryMark = queryMark;
-    }
-
     /// <summary>The path, not decoded.</summary>
-    public ReadOnlySpan<char> Path => _raw.AsSpan(_pathStart, _queryMark - _pathStart);
+    public ReadOnlySpan<char> Path => raw.AsSpan(pathStart, queryMark - pathStart);
 
     /// <summary>Whether the path contains a key.</summary>
     public bool HasKey => Path.StartsWith(KeyPrefix, StringComparison.Ordinal);
@@ -27,10 +16,10 @@ internal readonly struct RequestTarget
     public ReadOnlySpan<char> EncodedKey => Path[KeyPrefix.Length..];
 
     /// <summary>What follows <c>?</c>, not decoded; may be empty.</summary>
-    public ReadOnlySpan<char> Query => _queryMark < _raw.Length ? _raw.AsSpan(_queryMark + 1) : default;
+    public ReadOnlySpan<char> Query => queryMark < raw.Length ? raw.AsSpan(queryMark + 1) : default;
 
     /// <summary>Path and query, for a redirect.</summary>
-    public string PathAndQuery => _raw[_pathStart..];
+    public string PathAndQuery => raw[pathStart..];
 
     /// <summary>Splits a raw target. If the target is an absolute URL (<c>http://host/path</c>), the scheme and the host are skipped. The server has already
     /// checked an absolute URL against the <c>Host</c> header.</summary>

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Primitives;
+using RaftStore.Contracts;
 
 namespace RaftStore.Server.Middleware;
 
@@ -49,7 +50,7 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next) : GuardMiddlewa
         }
 
         long acknowledged = 0;
-        if (hasAck && !(long.TryParse(ack.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out acknowledged)
+        if (hasAck && !(Digits.TryParse(ack.ToString(), out acknowledged)
             && acknowledged < SessionKey.Parse(key.ToString())?.Sequence))
         {
             return new Problem(ProblemType.InvalidRequest,
@@ -68,7 +69,7 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next) : GuardMiddlewa
     {
         int equals = text.LastIndexOf('=');
         token = 0;
-        return equals > 0 && long.TryParse(text.AsSpan(equals + 1), NumberStyles.None, CultureInfo.InvariantCulture, out token) && token > 0
+        return equals > 0 && Digits.TryParse(text.AsSpan(equals + 1), out token) && token > 0
             && LockNames.TryDecode(text.AsSpan(0, equals), out string name)
             ? name : null;
     }

@@ -33,8 +33,6 @@ internal sealed class ServerMetrics(
 
     private static int Flag(bool isSet) => isSet ? 1 : 0;
 
-    private static KeyValuePair<string, object?> Tag(string label, string value) => new(label, value);
-
     private static double OfProcess(Func<Process, double> read)
     {
         using Process process = Process.GetCurrentProcess();
@@ -99,7 +97,7 @@ internal sealed class ServerMetrics(
         Member("raftstore_writes_refused_total", "Writes rejected because a queue, a table, memory or the disk was full.", () => node.Counters.RefusedWrites);
         Member("raftstore_writes_timed_out_total", "Writes that timed out.", () => node.Counters.TimedOutWrites);
         Member("raftstore_writes_failed_total", "Writes from this node's clients that failed in Raft, for any reason.", () => node.Counters.FailedWrites);
-        Member("raftstore_waiters", "Requests that are waiting for the cluster.", () => node.Counters.Waiters);
+        Member("raftstore_waiters", "Requests that are waiting for the cluster.", () => node.Waiters);
         Member("raftstore_snapshots_taken_total", "Snapshots written.", () => node.Counters.SnapshotsTaken);
         Member("raftstore_snapshots_failed_total", "Snapshots abandoned because the disk was full.", () => node.Counters.SnapshotsFailed);
         Member("raftstore_snapshots_sent_total", "Snapshots sent to a follower and installed there.", () => node.Counters.SnapshotsSent);
@@ -211,7 +209,7 @@ internal sealed class ServerMetrics(
 
     /// <summary>Declares a metric with one series for each value of a label.</summary>
     private void Add(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read) =>
-        Observe(name, help, () => read().Select(one => new Measurement<double>(one.Value, Tag(label, one.Label))));
+        Observe(name, help, () => read().Select(one => new Measurement<double>(one.Value, new KeyValuePair<string, object?>(label, one.Label))));
 
     /// <summary>Declares a metric that is omitted until the node has started as a member of a cluster.</summary>
     private void Member(string name, string help, Func<double?> read) => Add(name, help, () => node.IsStarted ? read() : null);

@@ -11,6 +11,13 @@ namespace RaftStore.Services.Accounts;
 internal readonly record struct AuthChangeResult(AuthChange? Change, Problem? Problem)
 {
     public static AuthChangeResult Refuse(ProblemType type, string detail) => new(null, new Problem(type, detail));
+
+    /// <summary>Adds or replaces one record.</summary>
+    public static AuthChangeResult Put(AuthView rules, AuthRecord record) => new(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [record] }, null);
+
+    /// <summary>Removes one record.</summary>
+    public static AuthChangeResult Remove(AuthView rules, AuthRecord record) =>
+        new(new AuthChange(rules.Revision, rules.IsEnabled) { Removals = [record] }, null);
 }
 
 /// <summary>A new token.</summary>
@@ -122,7 +129,7 @@ internal sealed class AuthService(
         AuthAccount user = rules.FindUser(name) ?? NewAccount(rules, name, isToken: false);
         user = user with { Roles = roles ?? user.Roles };
         user = hash is null ? user : user with { Secret = hash, SecretRevision = rules.Revision + 1 };
-        return new AuthChangeResult(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [user] }, null);
+        return AuthChangeResult.Put(rules, user);
     }
 
     /// <summary>Builds the change that deletes a role and revokes it from every account.</summary>
@@ -141,13 +148,9 @@ internal sealed class AuthService(
         Problem? refused = await ChangeAsync(call, rules => rules.FindToken(name) is not null
             ? AuthChangeResult.Refuse(ProblemType.AuthConflict, $"There is a token '{name}' already. Delete it first, or choose another name.")
             : FindMissingRole(rules, roles) is { } missing ? new AuthChangeResult(null, missing)
-            : new AuthChangeResult(new AuthChange(rules.Revision, rules.IsEnabled)
-            {
-                Puts =
-                [
-                    NewAccount(rules, name, isToken: true) with { Roles = roles, Secret = TokenHash.Of(made.Token).ToString(), ExpiresMs = made.ExpiresMs },
-                ],
-            }, null));
+            : AuthChangeResult.Put(
+                rules,
+                NewAccount(rules, name, isToken: true) with { Roles = roles, Secret = TokenHash.Of(made.Token).ToString(), ExpiresMs = made.ExpiresMs }));
         return refused is null ? (made, null) : (null, refused);
     }
 

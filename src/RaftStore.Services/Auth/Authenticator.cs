@@ -160,7 +160,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     {
         byte[] bytes = new byte[encoded.Length];
         string pair = Convert.TryFromBase64String(encoded.Trim(), bytes, out int length) ? Encoding.UTF8.GetString(bytes, 0, length) : "";
-        int colon = pair.IndexOf(':', StringComparison.Ordinal);
+        int colon = pair.IndexOf(':');
         (user, password) = colon < 0 ? ("", "") : (pair[..colon], pair[(colon + 1)..]);
         return colon >= 0;
     }

@@ -98,7 +98,7 @@ internal sealed class BackupScheduler
         ?? (_writer.Damage is { } damage ? $"{damage} in {_archive.Location}; the cluster is repairing that"
         : _writer.CanArchive || ArchivedRevision == 0 ? null
         : !_writer.NeedsBackup ? "the newest backup does not match this node's --backup-key-file; archiving resumes with a backup that does"
-        : FormattableString.Invariant($"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup"));
+        : $"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup");
 
     /// <summary>When the newest verified backup was taken. Backups with a future timestamp are ignored, so that a wrong clock cannot postpone the next
     /// backup.</summary>

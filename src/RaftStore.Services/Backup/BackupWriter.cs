@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Backup;
 using RaftStore.Kv;
 using RaftStore.Kv.Archive;
@@ -67,7 +66,7 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     public string? Damage => _manifest switch
     {
         { Lost: [var first, ..] lost } =>
-            $"{first.Path}{(lost.Count == 1 ? " is" : FormattableString.Invariant($" and {lost.Count - 1} more files are"))} missing or damaged",
+            $"{first.Path}{(lost.Count == 1 ? " is" : $" and {lost.Count - 1} more files are")} missing or damaged",
         { } manifest when !_isPublished => $"{manifest.Path} is missing, damaged or outdated",
         _ => null,
     };
@@ -128,8 +127,8 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         long archived = Math.Min(reached, manifest.LastRevision);
         if (reached > Replica.View?.Revision && thread.Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None && reached > Replica.View?.Revision)
         {
-            throw new BackupException(BackupError.Unreadable, string.Create(CultureInfo.InvariantCulture,
-                $"the target holds revision {reached}, which this cluster has not reached. A copy of this cluster wrote it: give each its own --backup-to"));
+            throw new BackupException(BackupError.Unreadable,
+                $"the target holds revision {reached}, which this cluster has not reached. A copy of this cluster wrote it: give each its own --backup-to");
         }
 
         foreach (ArchiveFile lost in manifest.Lost.Except(Manifest.Lost))
@@ -236,8 +235,9 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     public void Prune(ArchiveFile verified, Action meanwhile)
     {
         Refresh();
+        RetentionPolicy retention = new(settings.BackupsKept, settings.HourlyBackupsKept, settings.DailyBackupsKept, settings.WeeklyBackupsKept);
         BackupManifest before = Manifest;
-        Publish(manifest => (before = manifest.WithListed(_listed!.Backups)).Pruned(settings.BackupRetention, verified));
+        Publish(manifest => (before = manifest.WithListed(_listed!.Backups)).Pruned(retention, verified));
         archive.DeletePruned(before, Manifest, () => Step(bytes: 64 << 10, meanwhile));
         Refresh();
     }

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftStore.Kv;
 using RaftStore.Node;
 
@@ -144,7 +145,7 @@ internal static class OutcomeMapper
         static string? Usage(long used, long limit, string unit) => limit == KvLimits.None ? null : $"{used} of {limit} {unit}";
     }
 
-    private static string? OwnerIn(in KvResult result) => result.Previous is { } holder ? System.Text.Encoding.UTF8.GetString(holder.Value.Span) : null;
+    private static string? OwnerIn(in KvResult result) => result.Previous is { } holder ? Encoding.UTF8.GetString(holder.Value.Span) : null;
 
     private static Problem? OfRefusal(RefusalReason reason, bool isWrite) => reason switch
     {

@@ -70,18 +70,6 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType QuotaReached = new("quota-reached", "The store has reached its quota", 507);
     public static readonly ProblemType PrefixQuotaReached = new("prefix-quota-reached", "The prefix has reached its quota", 507);
 
-    /// <summary>Every problem type.</summary>
-    public static readonly IReadOnlyList<ProblemType> All =
-    [
-        InvalidRequest, InvalidKey, InvalidParameter, InvalidCondition, InvalidCursor, FutureRevision, InvalidSetting, HostNotAllowed, NotSupported,
-        Unauthenticated, Forbidden, KeyNotFound, NotFound, MemberNotFound, LeaseNotFound, UserNotFound, RoleNotFound, TokenNotFound,
-        QuotaNotFound, TooManyQuotas, AuthConflict, LeaseExists, LockNotHeld, LockHeld, NotANumber, Overflow, SessionExpired, ResultForgotten,
-        MemberConflict, MemberUnreachable, TimeInDoubt,
-        NotQuarantined, HashNotRecorded, MethodNotAllowed, RequestTimeout, Compacted, ConditionFailed, FenceFailed, ValueTooLarge,
-        RangeTooLarge, UnsupportedMediaType, WrongCluster, KeyReused, RateLimited, Internal, NoLeader, Overloaded, ShuttingDown, Forming, Diverged,
-        NotReady, NotCaughtUp, TooStale, NotProposed, Timeout, DiskFull, LeaseLimit, QuotaReached, PrefixQuotaReached,
-    ];
-
     /// <summary>True if a write that ends with this error may have been applied. False if the write was certainly not applied.</summary>
     public bool LeavesOutcomeUnknown => Status is 500 or 504 || this == SessionExpired || this == ResultForgotten;
 }

@@ -52,13 +52,11 @@ internal static class EtcdErrors
 
     public static RpcException IsLearner() => Of(StatusCode.Unavailable, "rpc not supported for learner");
 
-    public static RpcException NotLeader() => Of(StatusCode.FailedPrecondition, "not leader");
+    public static RpcException NotLeader() => Precondition("not leader");
 
-    public static RpcException BadTransferee() => Of(StatusCode.FailedPrecondition, "bad leader transferee");
+    public static RpcException BadTransferee() => Precondition("bad leader transferee");
 
     public static RpcException MemberNotFound() => Of(StatusCode.NotFound, "member not found");
-
-    public static RpcException LeaseNotFound() => Of(StatusCode.NotFound, "requested lease not found");
 
     public static RpcException LeaseTtlTooLarge() => Of(StatusCode.OutOfRange, "too large lease TTL");
 
@@ -96,33 +94,41 @@ internal static class EtcdErrors
             return new(Of(StatusCode.ResourceExhausted, problem.Detail).Status, new Metadata { Pushback(problem) });
         }
 
-        (StatusCode code, string message) = type switch
+        return type switch
         {
             _ when type == ProblemType.Timeout || type == ProblemType.NotProposed || type == ProblemType.NoLeader
-                => (StatusCode.Unavailable, "request timed out"),
-            _ when type == ProblemType.LeaseLimit => (StatusCode.ResourceExhausted, problem.Detail),
-            _ when type == ProblemType.QuotaReached || type == ProblemType.DiskFull => (StatusCode.ResourceExhausted, "mvcc: database space exceeded"),
-            _ when type == ProblemType.Compacted => (StatusCode.OutOfRange, "mvcc: required revision has been compacted"),
-            _ when type == ProblemType.FutureRevision => (StatusCode.OutOfRange, "mvcc: required revision is a future revision"),
-            _ when type == ProblemType.ValueTooLarge => (StatusCode.InvalidArgument, "request is too large"),
-            _ when type == ProblemType.InvalidKey || type == ProblemType.RangeTooLarge => (StatusCode.InvalidArgument, problem.Detail),
-            _ when type == ProblemType.KeyNotFound => (StatusCode.InvalidArgument, "key not found"),
-            _ when type == ProblemType.LeaseNotFound => (StatusCode.NotFound, "requested lease not found"),
-            _ when type == ProblemType.LeaseExists => (StatusCode.FailedPrecondition, "lease already exists"),
-            _ when type == ProblemType.UserNotFound => (StatusCode.FailedPrecondition, "user name not found"),
-            _ when type == ProblemType.MemberNotFound => (StatusCode.NotFound, "member not found"),
-            _ when type == ProblemType.NotFound => (StatusCode.Unimplemented, "unknown method"),
-            _ when type == ProblemType.HostNotAllowed => (StatusCode.PermissionDenied, problem.Detail),
-            _ when type == ProblemType.Unauthenticated && problem.IsTokenInvalid => (StatusCode.Unauthenticated, "invalid auth token"),
-            _ when type == ProblemType.Unauthenticated => (StatusCode.InvalidArgument, "user name is empty"),
-            _ when type == ProblemType.AuthConflict => (StatusCode.InvalidArgument, "invalid auth management"),
-            _ when type == ProblemType.Forbidden => (StatusCode.PermissionDenied, "permission denied"),
-            _ when type == ProblemType.Diverged => (StatusCode.DataLoss, "corrupt cluster"),
-            _ when type.Status == (int)HttpStatusCode.ServiceUnavailable => (StatusCode.Unavailable, problem.Detail),
-            _ when type.Status == (int)HttpStatusCode.InternalServerError => (StatusCode.Internal, problem.Detail),
-            _ => (StatusCode.FailedPrecondition, problem.Detail),
+                => Of(StatusCode.Unavailable, "request timed out"),
+            _ when type == ProblemType.LeaseLimit => Of(StatusCode.ResourceExhausted, problem.Detail),
+            _ when type == ProblemType.QuotaReached || type == ProblemType.DiskFull => Of(StatusCode.ResourceExhausted, "mvcc: database space exceeded"),
+            _ when type == ProblemType.Compacted => Compacted(),
+            _ when type == ProblemType.FutureRevision => Of(StatusCode.OutOfRange, "mvcc: required revision is a future revision"),
+            _ when type == ProblemType.ValueTooLarge => Invalid("request is too large"),
+            _ when type == ProblemType.InvalidKey || type == ProblemType.RangeTooLarge => Invalid(problem.Detail),
+            _ when type == ProblemType.KeyNotFound => KeyNotFound(),
+            _ when type == ProblemType.LeaseNotFound => Of(StatusCode.NotFound, "requested lease not found"),
+            _ when type == ProblemType.LeaseExists => Precondition("lease already exists"),
+            _ when type == ProblemType.UserNotFound => Precondition("user name not found"),
+            _ when type == ProblemType.MemberNotFound => MemberNotFound(),
+            _ when type == ProblemType.NotFound => Of(StatusCode.Unimplemented, "unknown method"),
+            _ when type == ProblemType.HostNotAllowed => Of(StatusCode.PermissionDenied, problem.Detail),
+            _ when type == ProblemType.Unauthenticated && problem.IsTokenInvalid => Of(StatusCode.Unauthenticated, "invalid auth token"),
+            _ when type == ProblemType.Unauthenticated => Invalid("user name is empty"),
+            _ when type == ProblemType.AuthConflict => InvalidAuthManagement(),
+            _ when type == ProblemType.Forbidden => Of(StatusCode.PermissionDenied, "permission denied"),
+            _ when type == ProblemType.Diverged => Of(StatusCode.DataLoss, "corrupt cluster"),
+            _ when type.Status == (int)HttpStatusCode.ServiceUnavailable => Of(StatusCode.Unavailable, problem.Detail),
+            _ when type.Status == (int)HttpStatusCode.InternalServerError => Of(StatusCode.Internal, problem.Detail),
+            _ => Precondition(problem.Detail),
         };
-        return Of(code, message);
+    }
+
+    /// <summary>Throws etcd's error for a problem, if there is one.</summary>
+    public static void ThrowIfAny(Problem? problem)
+    {
+        if (problem is not null)
+        {
+            throw Of(problem);
+        }
     }
 
     private static Metadata.Entry Pushback(Problem problem) => new(PushbackKey, (problem.RetryAfterSeconds * 1000).ToString(CultureInfo.InvariantCulture));

@@ -44,7 +44,7 @@ internal sealed partial class FairQueuing : IDisposable
         _reads = Adaptive("reads");
         Levels = [_operators, _writes, _reads, _scans];
 
-        long ApplyTimeUs() => host.StartedReplica.ApplyTimeUs;
+        long ApplyTimeUs() => host.StartedReplica.Counters.ApplyTimeUs;
 
         PriorityLevel Adaptive(string name) =>
             new(name, new AdaptiveLimit(MinSeats, MaxSeats, TimeSpan.FromMilliseconds(settings.QueueDelayTargetMs), ApplyTimeUs), host.Time)

@@ -400,8 +400,7 @@ internal sealed class KvService(
         return new ChangeOutcome(written.Result, OutcomeMapper.OfWrite(written));
     }
 
-    private static ChangeOutcome RefuseWrite(RefusalReason reason) =>
-        new(default, OutcomeMapper.OfWrite(new WriteOutcome(WriteCertainty.NotApplied, reason, default)));
+    private static ChangeOutcome RefuseWrite(RefusalReason reason) => new(default, OutcomeMapper.BeforeWrite(reason));
 
     /// <summary>Reports a command's keys to the audit log and the traffic sampler. Only the audit log is told of the fence's lock.</summary>
     private void RecordKeys(in ServiceCallContext call, ReadOnlySpan<byte> guarded, ReadOnlySpan<byte> unguarded)

@@ -17,35 +17,34 @@ internal static class MemberProblems
             AdminResult.Done or AdminResult.Unchanged or AdminResult.Repairing => null,
             AdminResult.TimedOut => new Problem(ProblemType.NotProposed,
                 "No leader was found in time, or an earlier change did not finish in time. Try again."),
-            AdminResult.NoLeader => new Problem(ProblemType.NoLeader,
-                "There is no leader: an election is under way, or a majority of the nodes cannot be reached. Try again."),
+            AdminResult.NoLeader => OutcomeMapper.BeforeWrite(RefusalReason.NoLeader),
             AdminResult.Unknown => new Problem(ProblemType.Timeout, "The change has not finished yet. GET /v1/cluster shows whether it does."),
             AdminResult.Overloaded => new Problem(ProblemType.Overloaded, "Too many changes are waiting. Try again."),
             AdminResult.NoSuchMember => new Problem(ProblemType.MemberNotFound, $"The cluster does not have {who}. GET /v1/cluster lists its members."),
-            AdminResult.NameOrAddressTaken => new Problem(ProblemType.MemberConflict,
+            AdminResult.NameOrAddressTaken => Conflict(
                 $"{who} already has that name or peer address. Use another, or remove or replace that member first."),
-            AdminResult.ClaimedByAnother => new Problem(ProblemType.MemberConflict,
+            AdminResult.ClaimedByAnother => Conflict(
                 $"{who} already has a data directory, and must not come back without it. Replace the member, or remove it first."),
-            AdminResult.NotALearner when members.IsReadReplica(outcome.Member) => new Problem(ProblemType.MemberConflict,
+            AdminResult.NotALearner when members.IsReadReplica(outcome.Member) => Conflict(
                 $"{who} is a read replica, and never gets a vote. Remove it, and start it with an empty directory and without --read-replica."),
-            AdminResult.NotALearner => new Problem(ProblemType.MemberConflict, $"{who} already has a vote."),
-            AdminResult.NotCaughtUp => new Problem(ProblemType.MemberConflict,
+            AdminResult.NotALearner => Conflict($"{who} already has a vote."),
+            AdminResult.NotCaughtUp => Conflict(
                 $"{who} does not respond or is too far behind. Wait until GET /v1/cluster shows that it has caught up."),
-            AdminResult.TooSmall => new Problem(ProblemType.MemberConflict,
+            AdminResult.TooSmall => Conflict(
                 $"{who} has too little memory for the store. Raise its --max-memory, or run kvctl member promote --force."),
-            AdminResult.WouldLoseQuorum => new Problem(ProblemType.MemberConflict,
+            AdminResult.WouldLoseQuorum => Conflict(
                 $"Without {who}, too few voters would respond, or only one of two would be left. ?force=true removes it anyway."),
-            AdminResult.NoVoterLeft => new Problem(ProblemType.MemberConflict, $"{who} is the only voter, and a cluster needs at least one."),
-            AdminResult.TooManyMembers => new Problem(ProblemType.MemberConflict,
+            AdminResult.NoVoterLeft => Conflict($"{who} is the only voter, and a cluster needs at least one."),
+            AdminResult.TooManyMembers => Conflict(
                 $"A cluster can have at most {ConfigurationCodec.MaxMembers} members, and {Configuration.MaxReadReplicas} read replicas. Remove one first."),
-            AdminResult.NoSuchVoter => new Problem(ProblemType.MemberConflict, "The leader stays: that member has no vote, or there is no other voter."),
-            AdminResult.Lagging => new Problem(ProblemType.MemberConflict,
+            AdminResult.NoSuchVoter => Conflict("The leader stays: that member has no vote, or there is no other voter."),
+            AdminResult.Lagging => Conflict(
                 "That member cannot lead now: it does not respond, or is too far behind (its disk may be full)."),
-            AdminResult.TransferFailed => new Problem(ProblemType.MemberConflict,
+            AdminResult.TransferFailed => Conflict(
                 "The member did not take over within an election timeout. GET /v1/cluster shows who leads now."),
             AdminResult.NotQuarantined => new Problem(ProblemType.NotQuarantined,
                 $"{who} needs no repair: it is not quarantined, and no difference from the other states is known."),
-            AdminResult.MajorityDiffers => new Problem(ProblemType.MemberConflict,
+            AdminResult.MajorityDiffers => Conflict(
                 $"The state of {who} differs from that of a majority: repair it without ?trust=true."),
             _ => throw new UnreachableException($"Unknown result {outcome.Result}."),
         };
@@ -64,4 +63,7 @@ internal static class MemberProblems
             _ => Of(outcome, members),
         };
     }
+
+    /// <summary>The error for a change that the cluster's members do not allow.</summary>
+    public static Problem Conflict(string detail) => new(ProblemType.MemberConflict, detail);
 }

@@ -21,7 +21,7 @@ internal sealed class MemberReachability(MemberHost host)
         PeerProbeResult probe = await host.ProbeAsync(added.Peer, TimeoutMs);
         if (probe.IsOtherVersion)
         {
-            return new Problem(ProblemType.MemberConflict, $"The node at {added.Peer} {probe.Error}.");
+            return MemberProblems.Conflict($"The node at {added.Peer} {probe.Error}.");
         }
 
         return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Error)
@@ -52,7 +52,7 @@ internal sealed class MemberReachability(MemberHost host)
     {
         Task<PeerProbeResult>? asking = replica.PeerAddress == added.Peer ? null : host.ProbeAsync(replica.PeerAddress, TimeoutMs);
         return await CheckNewAsync(added) ?? (asking is not null && (await asking).Node is { } alive && IsMember(alive, replica.Id)
-            ? new Problem(ProblemType.MemberConflict, $"The read replica {replica.Name} is alive at {replica.PeerAddress}. Stop it, or choose another name.")
+            ? MemberProblems.Conflict($"The read replica {replica.Name} is alive at {replica.PeerAddress}. Stop it, or choose another name.")
             : null);
     }
 
@@ -79,15 +79,15 @@ internal sealed class MemberReachability(MemberHost host)
     /// existing member's name is usually that member, restarted. A restarted member is better served by an error about its address than by a "name is taken"
     /// error.</summary>
     private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.StartedReplica.Status.Configuration.Members.FirstOrDefault(
-        member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
-        ? new Problem(ProblemType.MemberConflict,
+        member => member.Name == added.Name) is { } present
+        ? MemberProblems.Conflict(
             $"The name {added.Name} is taken by the member with the id {present.Id}, at {present.PeerAddress}. Choose another name, or remove or replace "
             + "that member.")
         : null;
 
     /// <summary>The error for a node whose build is too old to apply the cluster's log.</summary>
     internal static Problem? TooOld(PeerInfo found, RulesVersion? active) => found.MaxRulesVersion < active
-        ? new Problem(ProblemType.MemberConflict,
+        ? MemberProblems.Conflict(
             $"The build of {found.Name} is too old: the cluster uses rules version {active:D}. Install the members' version of RaftStore on {found.Name}.")
         : null;
 
@@ -103,7 +103,7 @@ internal sealed class MemberReachability(MemberHost host)
 
     private static Problem? Refusal(string? reason, string peer) => reason is null
         ? null
-        : new Problem(ProblemType.MemberConflict, $"{peer} is in use: {reason}. ?force=true does it anyway.");
+        : MemberProblems.Conflict($"{peer} is in use: {reason}. ?force=true does it anyway.");
 
     private static string Describe(PeerInfo found) => found.Stage == NodeStage.Formed
         ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) responds"

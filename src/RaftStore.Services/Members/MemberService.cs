@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Contracts;
 using RaftStore.Node;
 using RaftStore.Node.Membership;
@@ -58,10 +57,10 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
     public Problem? Find(string text, out NodeId id, bool meansVoter = false)
     {
         Configuration members = Replica.Status.Configuration;
-        Member? named = members.Members.LastOrDefault(member => string.Equals(member.Name, text, StringComparison.Ordinal)
+        Member? named = members.Members.LastOrDefault(member => member.Name == text
             && !(meansVoter && members.IsLearner(member.Id)));
         id = named?.Id
-            ?? (uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out uint number) && members.IsMember(new NodeId(number))
+            ?? (Digits.TryParse(text, out uint number) && members.IsMember(new NodeId(number))
             ? new NodeId(number) : NodeId.None);
         return id.IsNone ? new Problem(ProblemType.MemberNotFound, $"The cluster has no member with the id or name {text}: GET /v1/cluster lists them.") : null;
     }
@@ -93,7 +92,7 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
             added = added with { Placement = added.Placement with { Zone = replaced.Zone } };
         }
 
-        Member? present = members.Members.LastOrDefault(member => string.Equals(member.Name, added.Name, StringComparison.Ordinal));
+        Member? present = members.Members.LastOrDefault(member => member.Name == added.Name);
         MembershipChange change = Repeats(added, present, members, replaces) ? added.ToUpdate(present!.Id) : added.ToAddition(replaces);
         return ChangeAsync(call, change,
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
@@ -170,7 +169,7 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
 
         if (host.IsReadReplica && id != host.Id && Members.IsReadReplica(id))
         {
-            return new MemberChangeOutcome(default, Members, new Problem(ProblemType.MemberConflict,
+            return new MemberChangeOutcome(default, Members, MemberProblems.Conflict(
                 "Read replicas have no connections to each other. Send this request to a voter, or to that replica."));
         }
 

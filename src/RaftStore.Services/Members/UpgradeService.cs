@@ -40,7 +40,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
         IEnumerable<Member> awaited = members.Members.Where(member => !member.IsReadReplica || supported.ContainsKey(member.Id));
         string[] reasons = [.. awaited.Where(member => supported.GetValueOrDefault(member.Id) != newest).Select(member =>
             supported.TryGetValue(member.Id, out RulesVersion own) ? $"{member.Name} supports only version {own:D}" : $"{member.Name} does not respond")];
-        return reasons.Length == 0 ? null : new Problem(ProblemType.MemberConflict,
+        return reasons.Length == 0 ? null : MemberProblems.Conflict(
             $"Every member must support rules version {newest:D}, but {string.Join(", and ", reasons)}. Upgrade, start or remove such members first.");
     }
 }

@@ -112,6 +112,9 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <summary>The node's latest status; null before it has started.</summary>
     public NodeStatus? StatusOrNull => host.Replica?.Status;
 
+    /// <summary>How many requests are waiting for the cluster. Needs <see cref="IsStarted"/>.</summary>
+    public int Waiters => host.StartedReplica.Waiters;
+
     /// <summary>Counters for metrics. Needs <see cref="IsStarted"/>.</summary>
     public NodeCounters Counters => host.StartedReplica.Counters;
 

@@ -221,7 +221,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
             _unseen?.Dispose();
             _unseen = reader?.View.OpenReader(ReaderKind.Node);
-            CheckStall(replica.Status, replica.ApplyTimeUs);
+            CheckStall(replica.Status, replica.Counters.ApplyTimeUs);
             foreach (IWatchListener listener in _afterDispatch)
             {
                 listener.Wake();

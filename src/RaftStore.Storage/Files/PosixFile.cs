@@ -1,16 +1,11 @@
+using System.Runtime.InteropServices;
+
 namespace RaftStore.Storage.Files;
 
 /// <summary>A Linux file descriptor, which this object owns.</summary>
-internal sealed class PosixFile : IFile
+internal sealed class PosixFile(string path, int descriptor) : IFile
 {
-    private readonly string _path;
-    private int _descriptor;
-
-    internal PosixFile(string path, int descriptor)
-    {
-        _path = path;
-        _descriptor = descriptor;
-    }
+    private int _descriptor = descriptor;
 
     /// <inheritdoc/>
     public long LengthBytes
@@ -18,11 +13,11 @@ internal sealed class PosixFile : IFile
         get
         {
             long length = Libc.LSeek(Descriptor, 0, Libc.SeekEnd);
-            return length >= 0 ? length : throw Libc.Failure("lseek", _path);
+            return length >= 0 ? length : throw Libc.Failure("lseek", path);
         }
     }
 
-    private int Descriptor => _descriptor >= 0 ? _descriptor : throw new ObjectDisposedException(_path);
+    private int Descriptor => _descriptor >= 0 ? _descriptor : throw new ObjectDisposedException(path);
 
     /// <inheritdoc/>
     public unsafe int Read(long offsetBytes, Span<byte> target)
@@ -45,7 +40,7 @@ internal sealed class PosixFile : IFile
                 }
                 else if (!Libc.WasInterrupted())
                 {
-                    throw Libc.Failure("pread", _path, offsetBytes + done);
+                    throw Libc.Failure("pread", path, offsetBytes + done);
                 }
             }
         }
@@ -70,11 +65,11 @@ internal sealed class PosixFile : IFile
                 else if (count == 0)
                 {
                     // POSIX defines no reason for pwrite to write 0 bytes, and a retry could loop forever.
-                    throw Libc.Failure(Errno.InputOutput, "pwrite", _path, offsetBytes + done);
+                    throw Libc.Failure(Errno.InputOutput, "pwrite", path, offsetBytes + done);
                 }
                 else if (!Libc.WasInterrupted())
                 {
-                    throw Libc.Failure("pwrite", _path, offsetBytes + done);
+                    throw Libc.Failure("pwrite", path, offsetBytes + done);
                 }
             }
         }
@@ -90,7 +85,7 @@ internal sealed class PosixFile : IFile
             // falsely report success.
             if (!Libc.WasInterrupted())
             {
-                throw Libc.Failure("fdatasync", _path);
+                throw Libc.Failure("fdatasync", path);
             }
         }
     }
@@ -99,7 +94,7 @@ internal sealed class PosixFile : IFile
     internal bool TryLock(out int errno)
     {
         bool locked = Libc.FLock(Descriptor, Libc.LockExclusive | Libc.LockNonBlocking) == 0;
-        errno = locked ? 0 : System.Runtime.InteropServices.Marshal.GetLastPInvokeError();
+        errno = locked ? 0 : Marshal.GetLastPInvokeError();
         return locked;
     }
 

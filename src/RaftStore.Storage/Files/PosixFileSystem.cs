@@ -50,7 +50,7 @@ public sealed class PosixFileSystem : IFileSystem
         }
 
         int errno = Marshal.GetLastPInvokeError();
-        string? parent = System.IO.Path.GetDirectoryName(System.IO.Path.TrimEndingDirectorySeparator(path));
+        string? parent = Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(path));
         if (errno == Errno.NoEntry && !string.IsNullOrEmpty(parent) && !DirectoryExists(parent))
         {
             CreateDirectory(parent);
@@ -167,15 +167,15 @@ public sealed class PosixFileSystem : IFileSystem
     {
         for (int links = 0; links <= MaxLinks; links++)
         {
-            string parent = System.IO.Path.GetDirectoryName(path) is { Length: > 0 } given ? given : path.StartsWith('/') ? "/" : ".";
+            string parent = Path.GetDirectoryName(path) is { Length: > 0 } given ? given : path.StartsWith('/') ? "/" : ".";
             string directory = Libc.RealPath(parent, buffer: 0) ?? throw Libc.Failure("open", parent);
-            string file = System.IO.Path.Combine(directory, System.IO.Path.GetFileName(path));
+            string file = Path.Combine(directory, Path.GetFileName(path));
             if (new FileInfo(file).LinkTarget is not { } target)
             {
                 return file;
             }
 
-            path = System.IO.Path.Combine(directory, target);
+            path = Path.Combine(directory, target);
         }
 
         throw Libc.Failure(Errno.TooManyLinks, "open", path, -1);
@@ -214,7 +214,7 @@ public sealed class PosixFileSystem : IFileSystem
     {
         try
         {
-            List<string> names = [.. entries(directory).Select(entry => System.IO.Path.GetFileName(entry))];
+            List<string> names = [.. entries(directory).Select(entry => Path.GetFileName(entry))];
             names.Sort(StringComparer.Ordinal);
             return names;
         }

@@ -70,5 +70,5 @@ public sealed record CoordinationCall(CallKind Kind, CallOutcome Outcome, string
 
     /// <summary>Describes the request for a report.</summary>
     public override string ToString() =>
-        FormattableString.Invariant($"the {Kind.ToString().ToLowerInvariant()} at {Node} ({SentUs / 1e6:0.000} to {CompletedUs / 1e6:0.000} s)");
+        $"the {Kind.ToString().ToLowerInvariant()} at {Node} ({SentUs / 1e6:0.000} to {CompletedUs / 1e6:0.000} s)";
 }

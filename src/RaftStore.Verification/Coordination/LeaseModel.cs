@@ -1,5 +1,3 @@
-using static System.FormattableString;
-
 namespace RaftStore.Verification.Coordination;
 
 /// <summary>Checks that a lease never expires early, that its keys are deleted together, and that neither the lease nor its keys reappear. A lease may expire
@@ -10,7 +8,7 @@ public static class LeaseModel
     public const int Keys = 3;
 
     /// <summary>The first broken rule; null if there is none.</summary>
-    public static RuleViolation? Check(Lifetime lease) => Check(lease, Invariant($"lease {lease.Grant.Lease}"));
+    public static RuleViolation? Check(Lifetime lease) => Check(lease, $"lease {lease.Grant.Lease}");
 
     /// <summary>Checks the history of a lease, which may also belong to a session or a lock.</summary>
     internal static RuleViolation? Check(Lifetime lease, string subject)
@@ -22,7 +20,7 @@ public static class LeaseModel
         {
             if (call.Keys is not (0 or Keys))
             {
-                return new RuleViolation(subject, "had only some of its keys", Invariant($"{call} found {call.Keys} of {Keys}"));
+                return new RuleViolation(subject, "had only some of its keys", $"{call} found {call.Keys} of {Keys}");
             }
 
             bool isAlive = call.IsDone && (call.Kind != CallKind.Read || call.Keys > 0);
@@ -40,6 +38,6 @@ public static class LeaseModel
         }
 
         return end?.CompletedUs < safeUntilUs
-            ? new RuleViolation(subject, "ended early", Invariant($"it had to last until {safeUntilUs / 1e6:0.000} s, but {end} found it gone")) : null;
+            ? new RuleViolation(subject, "ended early", $"it had to last until {safeUntilUs / 1e6:0.000} s, but {end} found it gone") : null;
     }
 }

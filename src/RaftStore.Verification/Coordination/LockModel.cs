@@ -1,5 +1,3 @@
-using static System.FormattableString;
-
 namespace RaftStore.Verification.Coordination;
 
 /// <summary>Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after one with a higher token. Each
@@ -50,7 +48,7 @@ public static class LockModel
             }
 
             late.TryAdd(write.Token, new RuleViolation(SubjectOf(write.Token), "wrote after a later holder",
-                Invariant($"it wrote revision {write.Revision}, but token {highest.Token} wrote revision {highest.Revision}")));
+                $"it wrote revision {write.Revision}, but token {highest.Token} wrote revision {highest.Revision}"));
         }
 
         return late;
@@ -66,12 +64,12 @@ public static class LockModel
 
         if (first.CompletedUs < hold.Grant.SentUs)
         {
-            return new RuleViolation(subject, "came after a higher one", Invariant($"{first} got token {first.Revision} before {hold.Grant}"));
+            return new RuleViolation(subject, "came after a higher one", $"{first} got token {first.Revision} before {hold.Grant}");
         }
 
         long heldUntilUs = Math.Max(hold.SafeUntilUs(), hold.Calls.Last(call => call.IsDone).SentUs);
         return first.CompletedUs >= heldUntilUs ? null : new RuleViolation(
-            subject, "overlapped another holder", Invariant($"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}"));
+            subject, "overlapped another holder", $"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}");
     }
 
     /// <summary>The writes that were certainly applied: every acknowledged write, and every write whose value an acknowledged write overwrote.</summary>
@@ -89,5 +87,5 @@ public static class LockModel
 
     private static long TokenOf(Lifetime hold) => hold.Grant.Revision;
 
-    private static string SubjectOf(long token) => Invariant($"lock token {token}");
+    private static string SubjectOf(long token) => $"lock token {token}";
 }

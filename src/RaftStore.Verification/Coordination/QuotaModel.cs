@@ -1,5 +1,3 @@
-using static System.FormattableString;
-
 namespace RaftStore.Verification.Coordination;
 
 /// <summary>A quota's usage and the contents of its prefix, both read at the same revision.</summary>
@@ -29,19 +27,19 @@ public static class QuotaModel
 
             if (seen.ListedBytes > maxBytes)
             {
-                yield return new RuleViolation(Subject, "was exceeded", Invariant($"{read} listed {seen.ListedBytes} bytes, but the limit is {maxBytes}"));
+                yield return new RuleViolation(Subject, "was exceeded", $"{read} listed {seen.ListedBytes} bytes, but the limit is {maxBytes}");
             }
 
             if (seen.ReportedBytes != seen.ListedBytes)
             {
-                string reported = seen.ReportedBytes is { } bytes ? Invariant($"a usage of {bytes}") : "no quota";
+                string reported = seen.ReportedBytes is { } bytes ? $"a usage of {bytes}" : "no quota";
                 yield return new RuleViolation(Subject, "had a wrong usage",
-                    Invariant($"{read} listed {seen.ListedBytes} bytes at revision {read.Revision}, but the cluster reported {reported}"));
+                    $"{read} listed {seen.ListedBytes} bytes at revision {read.Revision}, but the cluster reported {reported}");
             }
 
             foreach (long write in seen.Writes.Distinct().Where(refused.ContainsKey))
             {
-                yield return new RuleViolation(Subject, "let a refused write through", Invariant($"{read} saw the value of {refused[write]}"));
+                yield return new RuleViolation(Subject, "let a refused write through", $"{read} saw the value of {refused[write]}");
             }
         }
     }

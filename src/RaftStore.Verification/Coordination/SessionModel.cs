@@ -1,5 +1,3 @@
-using static System.FormattableString;
-
 namespace RaftStore.Verification.Coordination;
 
 /// <summary>Checks that a session's write is applied exactly once, and that every retry gets the same response.</summary>
@@ -13,7 +11,7 @@ public static class SessionModel
     /// <summary>The first broken rule; null if there is none.</summary>
     public static RuleViolation? Check(Lifetime session)
     {
-        string subject = Invariant($"session {session.Grant.Lease}");
+        string subject = $"session {session.Grant.Lease}";
         Dictionary<long, long> firstSentUs = new() { [0] = session.Grant.SentUs };
         Dictionary<long, CoordinationCall> responses = [];
         long newest = 0;
@@ -26,11 +24,11 @@ public static class SessionModel
             {
                 case (CallKind.Write, CallOutcome.Done)
                     when responses.TryGetValue(sequence, out CoordinationCall? first) && (first.Revision, first.Version) != (call.Revision, call.Version):
-                    return new RuleViolation(subject, "gave different responses", Invariant($"for number {sequence}, {Describe(first)}, but {Describe(call)}"));
+                    return new RuleViolation(subject, "gave different responses", $"for number {sequence}, {Describe(first)}, but {Describe(call)}");
                 case (CallKind.Write, CallOutcome.Done) when call.Version != sequence:
                 case (CallKind.Read, CallOutcome.Done) when call.Version < responses.Count || call.Version > newest:
                     return new RuleViolation(subject, "did not apply each write once",
-                        Invariant($"after write {newest}, {call} got version {call.Version}"));
+                        $"after write {newest}, {call} got version {call.Version}");
                 case (CallKind.Write, CallOutcome.Done):
                     responses.TryAdd(sequence, call);
                     break;
@@ -39,12 +37,12 @@ public static class SessionModel
                 // result.
                 case (CallKind.Write, CallOutcome.Gone)
                     when sequence > newest - ResultsKept && call.CompletedUs < firstSentUs[sequence - 1] + session.SafeTtlUs:
-                    return new RuleViolation(subject, "was forgotten early", Invariant($"for number {sequence}, {call} got session-expired"));
+                    return new RuleViolation(subject, "was forgotten early", $"for number {sequence}, {call} got session-expired");
             }
         }
 
         return null;
     }
 
-    private static string Describe(CoordinationCall write) => Invariant($"{write} got revision {write.Revision} and version {write.Version}");
+    private static string Describe(CoordinationCall write) => $"{write} got revision {write.Revision} and version {write.Version}";
 }

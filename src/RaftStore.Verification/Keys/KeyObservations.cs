@@ -8,11 +8,11 @@ namespace RaftStore.Verification.Keys;
 /// order: a dirty read, a write that took effect twice, and a read of a value before its write was sent.</remarks>
 internal sealed class KeyObservations
 {
-    private readonly Dictionary<string, KeyEvent> _writers = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, Operation> _refused = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, (long Revision, Operation By)> _revisions = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, KeyEvent> _writers = [];
+    private readonly Dictionary<string, Operation> _refused = [];
+    private readonly Dictionary<string, (long Revision, Operation By)> _revisions = [];
     private readonly Dictionary<long, string> _values = [];
-    private readonly Dictionary<string, Operation> _firstSeen = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Operation> _firstSeen = [];
     private KnownWrite[]? _known;
 
     public KeyObservations(string key) => Key = key;

@@ -21,7 +21,7 @@ internal static class OperationFormatter
 
             bool acts = Rune.GetUnicodeCategory(
                 rune) is UnicodeCategory.Control or UnicodeCategory.Format or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator;
-            shown.Append(acts ? string.Create(CultureInfo.InvariantCulture, $"\\u{{{rune.Value:x}}}") : rune.ToString());
+            shown.Append(acts ? $"\\u{{{rune.Value:x}}}" : rune.ToString());
         }
 
         return shown.ToString();
@@ -101,5 +101,5 @@ internal static class OperationFormatter
     /// <summary>Formats a time of the history's clock.</summary>
     public static string Time(long time, long unitsPerSecond) => unitsPerSecond <= 0
         ? time.ToString(CultureInfo.InvariantCulture)
-        : string.Create(CultureInfo.InvariantCulture, $"{time / (decimal)unitsPerSecond:0.000000} s");
+        : $"{time / (decimal)unitsPerSecond:0.000000} s";
 }

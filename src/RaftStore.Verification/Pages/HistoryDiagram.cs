@@ -134,7 +134,7 @@ internal sealed class HistoryDiagram
 
     private string Label(long time) => _unitsPerSecond <= 0
         ? time.ToString(CultureInfo.InvariantCulture)
-        : string.Create(CultureInfo.InvariantCulture, $"{time / (double)_unitsPerSecond:0.0000} s");
+        : $"{time / (double)_unitsPerSecond:0.0000} s";
 
     private void DrawBar(StringBuilder svg, OperationBar bar)
     {

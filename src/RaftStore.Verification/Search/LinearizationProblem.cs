@@ -97,7 +97,7 @@ internal sealed class LinearizationProblem
     {
         List<KeyEvent> certain = [.. events.Where(entry => entry.IsCertain || (entry.Written is not null && facts.HasSeen(entry.Written)))];
         List<KeyEvent> uncertain = [.. events.Where(entry => !entry.IsCertain && (entry.Written is null || !facts.HasSeen(entry.Written)))];
-        Dictionary<string, int> numbers = new(StringComparer.Ordinal);
+        Dictionary<string, int> numbers = [];
         foreach (KeyEvent write in certain.Where(entry => entry.Effect == KeyWriteEffect.Write))
         {
             numbers.Add(write.Written!, numbers.Count + 1);

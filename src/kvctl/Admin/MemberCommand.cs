@@ -25,12 +25,12 @@ internal static class MemberCommand
     /// <summary><c>transfer NODE</c>.</summary>
     public static Command CreateTransfer()
     {
-        var to = new Argument<string?>("NODE") { Description = "The next leader. Default: the most up-to-date voter.", Arity = ArgumentArity.ZeroOrOne };
+        var to = new OptionalArgument("NODE", "The next leader. Default: the most up-to-date voter.");
         var command = new Command("transfer", "Transfers leadership to another voter.") { to };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string leader = await session.Client.Members.TransferAsync(session.Parsed.GetValue(to), cancellationToken);
-            session.Print(session.IsJson ? Json.Line(new(leader), ApiJson.Default.TransferLeadershipResponse) : $"{leader} is the leader\n");
+            string leader = await session.Client.Members.TransferAsync(to.GetValue(session), cancellationToken);
+            session.Print(new(leader), ApiJson.Default.TransferLeadershipResponse, $"{leader} is the leader\n");
             return ExitCode.Ok;
         });
         return command;
@@ -49,12 +49,12 @@ internal static class MemberCommand
 
     private static Command CreateAdd()
     {
-        var name = new Argument<string>("NAME") { Description = "The new member's name." };
-        Option<string> peer = Peer();
-        var client = new Option<string?>("--client") { Description = "The URL that clients will use.", HelpName = "URL" };
-        Option<string?> zone = Zone("Its zone, until the node reports its own --zone.");
-        var learner = new Option<bool>("--learner") { Description = "Keep it a learner until you run member promote." };
-        Option<bool> force = Force("Add it even if no node, or another one, responds at --peer.");
+        var name = new TextArgument("NAME", "The new member's name.");
+        TextOption peer = Peer();
+        var client = new TextOption("--client", "URL", "The URL that clients will use.");
+        var zone = new TextOption("--zone", "NAME", "Its zone, until the node reports its own --zone.");
+        var learner = new FlagOption("--learner", "Keep it a learner until you run member promote.");
+        var force = new FlagOption("--force", "Add it even if no node, or another one, responds at --peer.");
         var command = new Command("add",
             "Adds a running node. It becomes a voter once it has caught up. You rarely need this: a node started with --join adds itself.")
         {
@@ -62,9 +62,9 @@ internal static class MemberCommand
         };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string added = session.Parsed.GetValue(name)!;
-            MemberChangeResponse done = await session.Client.Members.AddAsync(added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(client),
-                !session.Parsed.GetValue(learner), session.Parsed.GetValue(force), session.Parsed.GetValue(zone), cancellationToken);
+            string added = name.GetValue(session);
+            MemberChangeResponse done = await session.Client.Members.AddAsync(added, peer.GetValue(session)!, client.GetValue(session),
+                !learner.GetValue(session), force.GetValue(session), session.Parsed.GetValue(zone), cancellationToken);
             PrintChange(session, done, $"{added} (id {done.Id}) was added");
             return ExitCode.Ok;
         });
@@ -73,14 +73,14 @@ internal static class MemberCommand
 
     private static Command CreatePromote()
     {
-        Argument<string> member = Member();
-        Option<bool> force = Force("Promote it even if it has too little memory for the store.");
+        TextArgument member = Member();
+        var force = new FlagOption("--force", "Promote it even if it has too little memory for the store.");
         var command = new Command("promote", "Promotes a learner that has caught up to a voter.") { member, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             MemberChangeResponse done = await session.Client.Members.PromoteAsync(
-                session.Parsed.GetValue(member)!, session.Parsed.GetValue(force), cancellationToken);
-            PrintChange(session, done, $"{session.Parsed.GetValue(member)} has a vote");
+                member.GetValue(session), force.GetValue(session), cancellationToken);
+            PrintChange(session, done, $"{member.GetValue(session)} has a vote");
             return ExitCode.Ok;
         });
         return command;
@@ -88,23 +88,23 @@ internal static class MemberCommand
 
     private static Command CreateUpdate()
     {
-        Argument<string> member = Member();
-        var peer = new Option<string?>("--peer") { Description = "The address that other members dial.", HelpName = "HOST:PORT" };
-        var client = new Option<string?>("--client") { Description = "The URL that clients use.", HelpName = "URL" };
-        Option<bool> force = Force("Change it even if another node responds at --peer.");
+        TextArgument member = Member();
+        var peer = new TextOption("--peer", "HOST:PORT", "The address that other members dial.");
+        var client = new TextOption("--client", "URL", "The URL that clients use.");
+        var force = new FlagOption("--force", "Change it even if another node responds at --peer.");
         var command = new Command("update",
             "Changes a member's addresses. Only needed while it is down: a node that restarts with new addresses updates them itself.") { member,
             peer, client, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            if (session.Parsed.GetValue(peer) is null && session.Parsed.GetValue(client) is null)
+            if (peer.GetValue(session) is null && client.GetValue(session) is null)
             {
                 throw new UsageException("the new address is missing; give --peer, --client or both");
             }
 
-            MemberChangeResponse done = await session.Client.Members.UpdateAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(peer),
-                session.Parsed.GetValue(client), session.Parsed.GetValue(force), cancellationToken);
-            PrintChange(session, done, $"{session.Parsed.GetValue(member)} was changed");
+            MemberChangeResponse done = await session.Client.Members.UpdateAsync(member.GetValue(session), peer.GetValue(session),
+                client.GetValue(session), force.GetValue(session), cancellationToken);
+            PrintChange(session, done, $"{member.GetValue(session)} was changed");
             return ExitCode.Ok;
         });
         return command;
@@ -112,14 +112,14 @@ internal static class MemberCommand
 
     private static Command CreateRemove()
     {
-        Argument<string> member = Member();
-        Option<bool> force = Force("Remove it even if the rest may be left without a quorum.");
+        TextArgument member = Member();
+        var force = new FlagOption("--force", "Remove it even if the rest may be left without a quorum.");
         var command = new Command("remove", "Removes a member. Its process then exits by itself.") { member, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             MemberChangeResponse done = await session.Client.Members.RemoveAsync(
-                session.Parsed.GetValue(member)!, session.Parsed.GetValue(force), cancellationToken);
-            PrintChange(session, done, $"{session.Parsed.GetValue(member)} was removed");
+                member.GetValue(session), force.GetValue(session), cancellationToken);
+            PrintChange(session, done, $"{member.GetValue(session)} was removed");
             return ExitCode.Ok;
         });
         return command;
@@ -161,26 +161,26 @@ internal static class MemberCommand
 
     private static Command CreateReplace()
     {
-        Argument<string> member = Member();
-        var name = new Option<string?>("--name") { Description = "The new member's name. Default: the old one's.", HelpName = "NAME" };
-        Option<string> peer = Peer();
-        Option<string?> zone = Zone("The new member's zone, until the node reports its own --zone. Default: the old one's.");
-        Option<bool> force = Force("Replace it even if it is alive, or if a third node responds at --peer.");
+        TextArgument member = Member();
+        var name = new TextOption("--name", "NAME", "The new member's name. Default: the old one's.");
+        TextOption peer = Peer();
+        var zone = new TextOption("--zone", "NAME", "The new member's zone, until the node reports its own --zone. Default: the old one's.");
+        var force = new FlagOption("--force", "Replace it even if it is alive, or if a third node responds at --peer.");
         var command = new Command("replace",
             "Replaces a dead member with a new one, in one step. Then start the new one with raftstore --join.") { member, name, peer, zone, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string old = session.Parsed.GetValue(member)!;
-            string added = session.Parsed.GetValue(name) ?? old;
-            MemberChangeResponse done = await session.Client.Members.ReplaceAsync(old, added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(force),
-                session.Parsed.GetValue(zone), cancellationToken);
+            string old = member.GetValue(session);
+            string added = name.GetValue(session) ?? old;
+            MemberChangeResponse done = await session.Client.Members.ReplaceAsync(old, added, peer.GetValue(session)!, force.GetValue(session),
+                zone.GetValue(session), cancellationToken);
             string zoneFlag = done.Members?.FirstOrDefault(one => one.Id == done.Id)?.Zone is { } given ? $"--zone {TerminalEscaper.Line(given)} " : "";
             string join = await FindJoinAddressAsync(session, old, added, cancellationToken);
             string listen = join.StartsWith("https:") ? "https://ADDRESS:PORT --tls-cert FILE --tls-key FILE --tls-client-ca FILE"
                 : "http://ADDRESS:PORT";
             PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n"
                 + $"  raftstore --name {added} --data DIRECTORY --listen {listen} {zoneFlag}"
-                + $"--join {join} {RestoredCluster.PeerFlags(session.Parsed.GetValue(peer)!)}"
+                + $"--join {join} {RestoredCluster.PeerFlags(peer.GetValue(session)!)}"
                 + (added == old ? "\nIf it was started with --cluster or --discover, that command works too." : ""));
             return ExitCode.Ok;
         });
@@ -228,17 +228,13 @@ internal static class MemberCommand
         return first;
     }
 
-    private static Argument<string> Member() => new("MEMBER") { Description = "A member's name or id." };
+    private static TextArgument Member() => new("MEMBER", "A member's name or id.");
 
-    private static Option<string> Peer() => new("--peer") { Description = "The address that others will dial.", HelpName = "HOST:PORT", Required = true };
-
-    private static Option<bool> Force(string description) => new("--force") { Description = description };
-
-    private static Option<string?> Zone(string description) => new("--zone") { Description = description, HelpName = "NAME" };
+    private static TextOption Peer() => new("--peer", "HOST:PORT", "The address that others will dial.") { Required = true };
 
     private static void PrintChange(Session session, MemberChangeResponse done, string text)
     {
-        session.Print(session.IsJson ? Json.Line(new(done.Id, done.Warning), AdminJson.Default.MemberChangeOutput) : text + "\n");
+        session.Print(new(done.Id, done.Warning), AdminJson.Default.MemberChangeOutput, text + "\n");
         if (done.Warning is { } warning)
         {
             session.Note($"warning: {warning}");
@@ -267,8 +263,8 @@ internal static class MemberCommand
             .. PlacementFormatter.Cells(cluster, member),
             member.Peer ?? "",
             member.Client?.Replace("http://", "") ?? "",
-            member.Healthy == true ? member.MatchIndex?.ToString() ?? "" : "",
-            member.Healthy == true ? member.Lag?.ToString() ?? "" : "",
+            member.Healthy == true ? $"{member.MatchIndex}" : "",
+            member.Healthy == true ? $"{member.Lag}" : "",
             isFromLeader ? HealthOf(member) : "unknown",
         ]), "match", "lag", "id", "client");
         PlacementFormatter.PrintSummary(session, cluster);

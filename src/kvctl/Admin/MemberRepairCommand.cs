@@ -15,19 +15,16 @@ internal static class MemberRepairCommand
 
     public static Command Create()
     {
-        var member = new Argument<string>("MEMBER") { Description = "The quarantined member's name or id." };
-        var trust = new Option<bool>("--trust-state")
-        {
-            Description = "Declares the member's own state correct. Use it only if the remaining members all differ and no majority can tell "
-                + "which one is right.",
-        };
+        var member = new TextArgument("MEMBER", "The quarantined member's name or id.");
+        var trust = new FlagOption("--trust-state",
+            "Declares the member's own state correct. Use it only if the remaining members all differ and no majority can tell which one is right.");
         var command = new Command("repair",
             "Replaces a quarantined member's state with the leader's. Waits until it serves again. Ctrl-C ends the wait, not the repair.")
         {
             member, trust,
         };
         command.SetAction(isWrite: true, (session, cancellationToken)
-            => RunAsync(session, session.Parsed.GetValue(member)!, session.Parsed.GetValue(trust), cancellationToken));
+            => RunAsync(session, member.GetValue(session), trust.GetValue(session), cancellationToken));
         return command;
     }
 
@@ -73,7 +70,7 @@ internal static class MemberRepairCommand
         long? index = last is { IsDone: true } or { SnapshotIndex: > 0 } ? last.SnapshotIndex : null;
         string how = index > 0 ? $"it has the leader's state of entry {index}"
             : index == 0 ? "its own state is trusted" : "it is not quarantined";
-        session.Print(session.IsJson ? Json.Line(new(member, index), AdminJson.Default.MemberRepairOutput) : $"{member} serves again: {how}\n");
+        session.Print(new(member, index), AdminJson.Default.MemberRepairOutput, $"{member} serves again: {how}\n");
         return ExitCode.Ok;
     }
 

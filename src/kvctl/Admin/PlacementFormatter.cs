@@ -18,7 +18,7 @@ internal static class PlacementFormatter
     {
         if (cluster?.ZoneSummary is { } summary)
         {
-            session.Print(TextFormat.Wrap(TerminalEscaper.Line(summary), session.Io.IsOutputTerminal ? session.Io.TerminalWidth() : int.MaxValue) + "\n");
+            session.Print(TextFormat.Wrap(TerminalEscaper.Line(summary), session.Io.WrapWidth) + "\n");
         }
     }
 

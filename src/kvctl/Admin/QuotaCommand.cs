@@ -26,11 +26,7 @@ internal static class QuotaCommand
     private static Command CreateSet()
     {
         PrefixArgument prefix = new();
-        Argument<string?> size = new("SIZE")
-        {
-            Description = "The limit on the prefix's current keys and values, such as 10MiB or 1048576.",
-            Arity = ArgumentArity.ZeroOrOne,
-        };
+        OptionalArgument size = new("SIZE", "The limit on the prefix's current keys and values, such as 10MiB or 1048576.");
         Option<long?> keys = new("--keys") { Description = "The limit on the number of keys.", HelpName = "N" };
         Command set = new("set", "Sets the quota of a prefix, and replaces both of its limits. It deletes no key.")
         {
@@ -38,7 +34,7 @@ internal static class QuotaCommand
         };
         set.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            (long? maxBytes, long? maxKeys) = (ParseSize(session.Parsed.GetValue(size)), session.Parsed.GetValue(keys));
+            (long? maxBytes, long? maxKeys) = (ParseSize(size.GetValue(session)), session.Parsed.GetValue(keys));
             if (maxKeys < 0 || (maxBytes ?? maxKeys) is null)
             {
                 throw new UsageException(maxKeys < 0 ? "--keys must not be negative" : "give a SIZE such as 10MiB, --keys, or both");
@@ -75,14 +71,14 @@ internal static class QuotaCommand
         delete.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             PrefixQuotaInfo quota = await session.Client.Maintenance.DeleteQuotaAsync(prefix.Read(session), cancellationToken);
-            session.Print(session.IsJson ? Json.Line(quota, ApiJson.Default.PrefixQuotaInfo) : $"deleted the quota of {TerminalEscaper.Line(NameOf(quota))}\n");
+            session.Print(quota, ApiJson.Default.PrefixQuotaInfo, $"deleted the quota of {TerminalEscaper.Line(NameOf(quota))}\n");
             return ExitCode.Ok;
         });
         return delete;
     }
 
     private static long? ParseSize(string? text) => text is null ? null
-        : long.TryParse(SettingsCommand.ToBytes(text), NumberStyles.None, CultureInfo.InvariantCulture, out long bytes) ? bytes
+        : Digits.TryParse(SettingsCommand.ToBytes(text), out long bytes) ? bytes
         : throw new UsageException($"'{text}' is not a size; write a whole number of KiB, MiB, GiB, TiB or plain bytes, such as 10MiB");
 
     private static void Print(Session session, string json, IEnumerable<PrefixQuotaInfo> quotas)
@@ -104,9 +100,9 @@ internal static class QuotaCommand
 
     private sealed class PrefixArgument
     {
-        public Argument<string> Text { get; } = new("PREFIX") { Description = "The start of the keys, such as tenants/a/. The empty prefix covers all keys." };
+        public TextArgument Text { get; } = new("PREFIX", "The start of the keys, such as tenants/a/. The empty prefix covers all keys.");
 
-        public Option<bool> IsBase64 { get; } = new("--base64") { Description = "PREFIX is in base64url, for a prefix that is not text." };
+        public FlagOption IsBase64 { get; } = new("--base64", "PREFIX is in base64url, for a prefix that is not text.");
 
         public byte[] Read(Session session)
         {

@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -70,7 +71,7 @@ internal static class SettingsCommand
         foreach ((string suffix, int shift) in SizeUnits)
         {
             if (value.EndsWith(suffix)
-                && long.TryParse(value.AsSpan(0, value.Length - suffix.Length), NumberStyles.None, CultureInfo.InvariantCulture, out long number)
+                && Digits.TryParse(value.AsSpan(0, value.Length - suffix.Length), out long number)
                 && number <= long.MaxValue >> shift)
             {
                 return (number << shift).ToString();
@@ -96,7 +97,7 @@ internal static class SettingsCommand
     {
         foreach ((string name, string value) in settings.All)
         {
-            if (long.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out long number))
+            if (Digits.TryParse(value, out long number))
             {
                 json.WriteNumber(name, number);
             }

@@ -85,7 +85,7 @@ internal static class StatusCommand
         string parts = string.Join(", ", memory.Parts!.Select(part => $"{part.Key} {Size(part.Value)}"));
         string line = $"memory of {fullest.Name}: {Size(memory.UsedBytes)} of {Size(memory.LimitBytes)} ({parts}); "
             + $"quota: {Size(status.Quota?.UsedBytes)} of {Size(status.Quota?.LimitBytes)}";
-        session.Print(TextFormat.Wrap(line, session.Io.IsOutputTerminal ? session.Io.TerminalWidth() : int.MaxValue) + "\n");
+        session.Print(TextFormat.Wrap(line, session.Io.WrapWidth) + "\n");
 
         static string Size(long? bytes) => TopCommand.Size(bytes).Trim();
     }

@@ -18,8 +18,8 @@ internal static class UpgradeCommand
     private static async Task<int> FinalizeAsync(Session session, CancellationToken cancellationToken)
     {
         FinalizeUpgradeResponse done = await session.Client.Members.FinalizeUpgradeAsync(cancellationToken);
-        session.Print(session.IsJson ? Json.Line(done, ApiJson.Default.FinalizeUpgradeResponse)
-            : done.RulesVersion == done.PreviousRulesVersion ? $"nothing to finalize: the cluster already uses rules version {done.RulesVersion}\n"
+        session.Print(done, ApiJson.Default.FinalizeUpgradeResponse,
+            done.RulesVersion == done.PreviousRulesVersion ? $"nothing to finalize: the cluster already uses rules version {done.RulesVersion}\n"
             : $"finalized: the cluster now uses rules version {done.RulesVersion} instead of {done.PreviousRulesVersion}\n");
         return ExitCode.Ok;
     }

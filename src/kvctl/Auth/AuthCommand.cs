@@ -17,17 +17,16 @@ internal static class AuthCommand
 
     public static Command CreateLogin()
     {
-        var name = new Argument<string>("NAME") { Description = "Your user name." };
+        var name = new TextArgument("NAME", "Your user name.");
         var command = new Command("login", "Logs in with a password. Exchanges it for a token, which later commands use for 12 hours.") { name };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            string user = session.Parsed.GetValue(name)!;
+            string user = name.GetValue(session);
             TokenInfo token = await session.Client.Auth.LogInAsync(user, Credentials.Password(session.Io, $"Password of {user}: "), cancellationToken);
             var file = ContextFile.Read(session.Io);
             file.SetToken(session.Endpoints, token.Token!);
             file.Save();
-            session.Print(session.IsJson
-                ? Json.Line(new(token.Expires!.Value), AuthJson.Default.LoginOutput) : $"logged in as {user} until {token.Expires!.Value:u}\n");
+            session.Print(new(token.Expires!.Value), AuthJson.Default.LoginOutput, $"logged in as {user} until {token.Expires!.Value:u}\n");
             if (session.HasCertificate)
             {
                 session.Note("commands with a --cert, or with KVCTL_CERT, use that and not this login");
@@ -79,7 +78,6 @@ internal static class AuthCommand
         return command;
     }
 
-    private static void PrintStatus(Session session, bool isOn) => session.Print(session.IsJson
-        ? Json.Line(new(isOn), ApiJson.Default.AuthStatus)
-        : isOn ? "on: every request needs a role that permits it\n" : "off: every client has full access\n");
+    private static void PrintStatus(Session session, bool isOn) => session.Print(new(isOn), ApiJson.Default.AuthStatus,
+        isOn ? "on: every request needs a role that permits it\n" : "off: every client has full access\n");
 }

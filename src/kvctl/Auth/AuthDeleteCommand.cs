@@ -12,18 +12,18 @@ internal static class AuthDeleteCommand
     /// <param name="delete">Deletes the named user, role or token; returns false if it does not exist.</param>
     public static Command Create(string what, Func<AuthClient, string, CancellationToken, Task<bool>> delete)
     {
-        var name = new Argument<string>("NAME") { Description = $"The {what}'s name." };
+        var name = new TextArgument("NAME", $"The {what}'s name.");
         var command = new Command("delete", $"Deletes a {what}.") { name };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string wanted = session.Parsed.GetValue(name)!;
+            string wanted = name.GetValue(session);
             if (!await delete(session.Client.Auth, wanted, cancellationToken))
             {
                 session.Note($"there is no {what} '{wanted}'");
                 return ExitCode.NotFound;
             }
 
-            session.Print(session.IsJson ? Json.Line(new(wanted), ApiJson.Default.NameResponse) : $"{wanted} deleted\n");
+            session.Print(new(wanted), ApiJson.Default.NameResponse, $"{wanted} deleted\n");
             return ExitCode.Ok;
         });
         return command;

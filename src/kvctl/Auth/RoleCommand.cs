@@ -16,34 +16,17 @@ internal static class RoleCommand
         AuthDeleteCommand.Create("role", (client, name, cancellationToken) => client.DeleteRoleAsync(name, cancellationToken)),
     };
 
-    private static Command CreateList()
-    {
-        var command = new Command("list", "Lists the roles and their permissions.");
-        command.SetAction(isWrite: false, async (session, cancellationToken) =>
-        {
-            IReadOnlyList<RoleInfo> roles = await session.Client.Auth.ListRolesAsync(cancellationToken);
-            if (session.IsJson)
-            {
-                session.Print(string.Concat(roles.Select(ToJson)));
-            }
-            else
-            {
-                TablePrinter.Print(session.Io, ["name", "keys", "cluster"], roles.Select(role => new[]
-                {
-                    role.Name,
-                    string.Join(", ", role.Permissions.Select(permission => $"{permission.Access} {KeysOf(permission)}")),
-                    string.Join(", ", role.Admin),
-                }));
-            }
-
-            return ExitCode.Ok;
-        });
-        return command;
-    }
+    private static Command CreateList() => AuthListCommand.Create(
+        "Lists the roles and their permissions.",
+        (client, cancellationToken) => client.ListRolesAsync(cancellationToken),
+        ToJson,
+        ["name", "keys", "cluster"],
+        role =>
+            [role.Name, string.Join(", ", role.Permissions.Select(permission => $"{permission.Access} {KeysOf(permission)}")), string.Join(", ", role.Admin)]);
 
     private static Command CreateSet()
     {
-        var name = new Argument<string>("NAME") { Description = "The role's name." };
+        var name = new TextArgument("NAME", "The role's name.");
         Option<string[]> read = RepeatableOption("--read", $"Allows reading. {KeysHelp}", "KEYS");
         Option<string[]> write = RepeatableOption("--write", $"Allows writing. {KeysHelp}", "KEYS");
         Option<string[]> both = RepeatableOption("--readwrite", $"Allows reading and writing. {KeysHelp}", "KEYS");
@@ -56,7 +39,7 @@ internal static class RoleCommand
             [
                 .. Permissions(session, read, "read"), .. Permissions(session, write, "write"), .. Permissions(session, both, "readwrite"),
             ];
-            RoleInfo role = new() { Name = session.Parsed.GetValue(name)!, Permissions = permissions, Admin = session.Parsed.GetValue(admin) ?? [] };
+            RoleInfo role = new() { Name = name.GetValue(session), Permissions = permissions, Admin = session.Parsed.GetValue(admin) ?? [] };
             await session.Client.Auth.PutRoleAsync(role, cancellationToken);
             session.Print(session.IsJson ? ToJson(role) : $"{role.Name} saved\n");
             return ExitCode.Ok;

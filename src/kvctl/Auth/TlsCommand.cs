@@ -24,19 +24,15 @@ internal static class TlsCommand
 
     public static Command Create()
     {
-        var hosts = new Option<string>("--hosts")
-        {
-            Description = "Names and IP addresses by which clients reach the nodes, separated by commas.",
-            DefaultValueFactory = _ => "localhost,127.0.0.1,::1",
-            HelpName = "HOST,…",
-        };
+        TextOption hosts = SharedOptions.Text("--hosts", "HOST,…", "localhost,127.0.0.1,::1",
+            "Names and IP addresses by which clients reach the nodes, separated by commas.");
         Command init = CreateIssuing(
             "init", "A node's --name.",
             "Creates a CA and certificates for nodes. The CA is ca.crt and ca.key. Each node gets NAME.crt for its clients, and NAME-peer.crt for the other "
             + "nodes. Files that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a "
             + "safe place: it can issue certificates that the whole cluster trusts.", (session, ca, directory, name, days) =>
             {
-                Issue(session, ca, Path.Combine(directory, name), name, [name, .. session.Parsed.GetValue(hosts)!.Split(',')], days, ServerAuth);
+                Issue(session, ca, Path.Combine(directory, name), name, [name, .. hosts.GetValue(session)!.Split(',')], days, ServerAuth);
                 Issue(session, ca, Path.Combine(directory, name + "-peer"), name, [name], days, ServerAuth, ClientAuth);
             });
         init.Add(hosts);
@@ -53,7 +49,7 @@ internal static class TlsCommand
     private static Command CreateIssuing(string verb, string nameDescription, string description,
         Action<Session, X509Certificate2, string, string, int> issue)
     {
-        var directory = new Argument<string>("DIRECTORY") { Description = "The directory of the certificates; created if missing." };
+        var directory = new TextArgument("DIRECTORY", "The directory of the certificates; created if missing.");
         var names = new Argument<string[]>("NAME") { Description = nameDescription, Arity = ArgumentArity.OneOrMore };
         var days = new Option<int>("--days") { Description = "How long the certificates are valid.", DefaultValueFactory = _ => 365, HelpName = "DAYS" };
         var command = new Command(verb, description) { directory, names, days };
@@ -65,7 +61,7 @@ internal static class TlsCommand
                 throw new UsageException($"--days must be from 1 to {MaxDays}, not {valid}");
             }
 
-            Write(session, session.Parsed.GetValue(directory)!, session.Parsed.GetValue(names)!,
+            Write(session, directory.GetValue(session), session.Parsed.GetValue(names)!,
                 (ca, path, name) => issue(session, ca, path, name, valid));
             return Task.FromResult(ExitCode.Ok);
         });
@@ -172,13 +168,7 @@ internal static class TlsCommand
     /// <summary>Writes the private key before the certificate, so that no certificate exists without its key. Only the file's owner can read the key.</summary>
     private static void Save(string path, string certificate, ECDsa key)
     {
-        FileStreamOptions secret = new() { Mode = FileMode.Create, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-        {
-            secret.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        using (StreamWriter writer = new(path + ".key", secret))
+        using (StreamWriter writer = new(LocalDisk.CreateSecret(path + ".key")))
         {
             writer.WriteLine(key.ExportPkcs8PrivateKeyPem());
         }

@@ -19,39 +19,25 @@ internal static class UserCommand
         AuthDeleteCommand.Create("user", (client, name, cancellationToken) => client.DeleteUserAsync(name, cancellationToken)),
     };
 
-    private static Argument<string> Name() => new("NAME") { Description = "The user's name." };
+    private static TextArgument Name() => new("NAME", "The user's name.");
 
-    private static Command CreateList()
-    {
-        var command = new Command("list", "Lists the users and their roles.");
-        command.SetAction(isWrite: false, async (session, cancellationToken) =>
-        {
-            IReadOnlyList<UserInfo> users = await session.Client.Auth.ListUsersAsync(cancellationToken);
-            if (session.IsJson)
-            {
-                session.Print(string.Concat(users.Select(user => Json.Line(user, ApiJson.Default.UserInfo))));
-            }
-            else
-            {
-                TablePrinter.Print(session.Io, ["name", "roles", "password"],
-                    users.Select(user => new[] { user.Name, string.Join(", ", user.Roles), user.HasPassword ? "yes" : "no" }));
-            }
-
-            return ExitCode.Ok;
-        });
-        return command;
-    }
+    private static Command CreateList() => AuthListCommand.Create(
+        "Lists the users and their roles.",
+        (client, cancellationToken) => client.ListUsersAsync(cancellationToken),
+        user => Json.Line(user, ApiJson.Default.UserInfo),
+        ["name", "roles", "password"],
+        user => [user.Name, string.Join(", ", user.Roles), user.HasPassword ? "yes" : "no"]);
 
     private static Command CreateAdd()
     {
-        Argument<string> name = Name();
+        TextArgument name = Name();
         var roles = new Option<string[]>("--role") { Description = "A role; may be given several times. root has full access.", HelpName = "ROLE" };
-        var noPassword = new Option<bool>("--no-password") { Description = "The user authenticates only with a client certificate of this common name." };
+        var noPassword = new FlagOption("--no-password", "The user authenticates only with a client certificate of this common name.");
         var command = new Command("add", $"Creates a user. The password comes from {NewPasswordVariable}, or from a prompt.") { name, roles, noPassword };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string user = session.Parsed.GetValue(name)!;
-            string? password = session.Parsed.GetValue(noPassword) ? null : Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable);
+            string user = name.GetValue(session);
+            string? password = noPassword.GetValue(session) ? null : Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable);
             await session.Client.Auth.PutUserAsync(user, password, session.Parsed.GetValue(roles) ?? [], WriteCondition.IfAbsent, cancellationToken);
             return PrintSaved(session, user);
         });
@@ -60,12 +46,12 @@ internal static class UserCommand
 
     private static Command CreatePassword()
     {
-        Argument<string> name = Name();
+        TextArgument name = Name();
         var command = new Command(
             "password", $"Changes a user's password, which ends their logins. It comes from {NewPasswordVariable}, or from a prompt.") { name };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string user = session.Parsed.GetValue(name)!;
+            string user = name.GetValue(session);
             string password = Credentials.Password(session.Io, $"New password of {user}: ", NewPasswordVariable);
             await session.Client.Auth.PutUserAsync(user, password, roles: null, WriteCondition.IfExists, cancellationToken);
             return PrintSaved(session, user);
@@ -75,12 +61,12 @@ internal static class UserCommand
 
     private static Command CreateRoles()
     {
-        Argument<string> name = Name();
+        TextArgument name = Name();
         var roles = new Argument<string[]>("ROLE") { Description = "The roles that replace the user's current ones.", Arity = ArgumentArity.ZeroOrMore };
         var command = new Command("roles", "Changes a user's roles.") { name, roles };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string user = session.Parsed.GetValue(name)!;
+            string user = name.GetValue(session);
             await session.Client.Auth.PutUserAsync(user, password: null, session.Parsed.GetValue(roles) ?? [], WriteCondition.IfExists, cancellationToken);
             return PrintSaved(session, user);
         });
@@ -89,7 +75,7 @@ internal static class UserCommand
 
     private static int PrintSaved(Session session, string user)
     {
-        session.Print(session.IsJson ? Json.Line(new(user), ApiJson.Default.NameResponse) : $"{user} saved\n");
+        session.Print(new(user), ApiJson.Default.NameResponse, $"{user} saved\n");
         return ExitCode.Ok;
     }
 }

@@ -9,25 +9,15 @@ namespace RaftStore.Kvctl.Backups;
 /// <summary>The options of a command that reads the target of automatic backups, and the steps that all such commands share.</summary>
 internal sealed class ArchiveOptions
 {
-    private readonly Option<string> _endpoint = new("--s3-endpoint", "--backup-s3-endpoint")
-    {
-        Description = "The URL of an S3-compatible server. Credentials come from the AWS_* variables. Default: Amazon S3.",
-        HelpName = "URL",
-    };
+    private readonly TextOption _endpoint = new("--s3-endpoint", "URL",
+        "The URL of an S3-compatible server. Credentials come from the AWS_* variables. Default: Amazon S3.", "--backup-s3-endpoint");
 
-    private readonly Option<string> _keyFile = new("--key-file", "--backup-key-file") { Description = "The nodes' --backup-key-file.", HelpName = "FILE" };
+    private readonly TextOption _keyFile = new("--key-file", "FILE", "The nodes' --backup-key-file.", "--backup-key-file");
 
-    private readonly Option<string> _cluster = new("--source-cluster")
-    {
-        Description = "The id of the cluster whose backups to use, if the target holds several.",
-        HelpName = "ID",
-    };
+    private readonly TextOption _cluster = new("--source-cluster", "ID", "The id of the cluster whose backups to use, if the target holds several.");
 
-    private readonly Option<string> _versionAt = new("--s3-version-at")
-    {
-        Description = "In a versioned bucket, read the last version of each file from this time or age, or from \"now\", even if the file was deleted.",
-        HelpName = "TIME",
-    };
+    private readonly TextOption _versionAt = new("--s3-version-at", "TIME",
+        "In a versioned bucket, read the last version of each file from this time or age, or from \"now\", even if the file was deleted.");
 
     public IReadOnlyList<Option> All => [_endpoint, _keyFile, _cluster, _versionAt];
 
@@ -53,15 +43,16 @@ internal sealed class ArchiveOptions
     /// <summary>Reports progress once a second, and stops the work when the user interrupts it.</summary>
     public static Action<int> Progress(Session session, IEnumerable<ArchiveFile> files, CancellationToken cancellationToken)
     {
-        (long totalBytes, long readBytes, long nextMs) = (files.Sum(file => file.Bytes), 0, Environment.TickCount64 + 1000);
+        long totalBytes = files.Sum(file => file.Bytes);
+        long readBytes = 0;
+        ProgressTimer progress = new(periodMs: 1000);
         return bytes =>
         {
             cancellationToken.ThrowIfCancellationRequested();
             readBytes += bytes;
-            if (!session.IsJson && readBytes >> 20 > 0 && Environment.TickCount64 >= nextMs)
+            if (!session.IsJson && readBytes >> 20 > 0 && progress.TryPass())
             {
                 session.Note($"read {readBytes >> 20} of {Math.Max(readBytes, totalBytes) >> 20} MiB");
-                nextMs = Environment.TickCount64 + 1000;
             }
         };
     }
@@ -75,14 +66,14 @@ internal sealed class ArchiveOptions
     }
 
     /// <summary>The cluster that <c>--source-cluster</c> names; null without that option.</summary>
-    public ClusterId? SourceCluster(Session session) => session.Parsed.GetValue(_cluster) is not { } id ? null
+    public ClusterId? SourceCluster(Session session) => _cluster.GetValue(session) is not { } id ? null
         : BackupArchive.ParseCluster(id) ?? throw new UsageException($"--source-cluster '{id}' is not a cluster id of 16 hexadecimal digits");
 
     /// <summary>Validates the options and reads the key file. Does not access the target.</summary>
     /// <exception cref="BackupException">The target, the endpoint or the key file is not valid.</exception>
     public BackupArchive Open(Session session, string target, CancellationToken cancellationToken)
     {
-        DateTime? versionAt = session.Parsed.GetValue(_versionAt) switch
+        DateTime? versionAt = _versionAt.GetValue(session) switch
         {
             null => null,
             _ when !target.StartsWith("s3://") => throw new UsageException("--s3-version-at needs an s3:// target"),
@@ -92,7 +83,7 @@ internal sealed class ArchiveOptions
             string text => Moment.TryParse(text, out Moment? moment) && moment.Fix(DateTimeOffset.UtcNow).Time is { } time ? time.UtcDateTime
                 : throw new UsageException($"--s3-version-at '{text}' is not \"now\", an age such as 10m, or a time such as 2026-03-01T14:05:00Z"),
         };
-        return new BackupArchive(target, session.Parsed.GetValue(_endpoint), session.Parsed.GetValue(_keyFile), cancellationToken, versionAt);
+        return new BackupArchive(target, _endpoint.GetValue(session), _keyFile.GetValue(session), cancellationToken, versionAt);
     }
 
     /// <summary>Opens the target and lists its files. Turns a failure into a message and an exit code.</summary>

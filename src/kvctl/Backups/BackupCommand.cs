@@ -11,7 +11,7 @@ namespace RaftStore.Kvctl.Backups;
 /// <summary><c>kvctl backup list</c>, <c>verify</c> and <c>restore</c>: work on the target of automatic backups, without any node.</summary>
 internal sealed class BackupCommand
 {
-    private readonly Argument<string?> _target = new("TARGET") { Description = "The nodes' --backup-to: a directory, or s3://BUCKET/PREFIX." };
+    private readonly TextArgument _target = new("TARGET", "The nodes' --backup-to: a directory, or s3://BUCKET/PREFIX.");
 
     private readonly ArchiveOptions _archive = new();
 
@@ -28,7 +28,7 @@ internal sealed class BackupCommand
         Command command = new("list", "Lists the backups in a target, and the revisions that can be restored. Without TARGET, asks the running cluster, "
             + "and exits with 6 if its backups are failing.") { _target };
         _archive.AddTo(command);
-        command.SetAction(isWrite: false, (session, cancellationToken) => session.Parsed.GetValue(_target) is null
+        command.SetAction(isWrite: false, (session, cancellationToken) => _target.GetValue(session) is null
             ? ShowStatusAsync(session, cancellationToken)
             : RunAsync(session, (_, catalogs) => List(session, catalogs), cancellationToken));
         return command;
@@ -47,9 +47,9 @@ internal sealed class BackupCommand
     private Command CreateRestore()
     {
         Option<long?> revision = new("--revision") { Description = "Restore the store as it was when this revision was written.", HelpName = "N" };
-        Option<string> time = new("--time") { Description = "Restore the store as of this time (2026-03-01T14:05:00Z) or age (10m).", HelpName = "TIME" };
-        Option<string> backup = new("--backup") { Description = "Start from this full backup, even if it is not verified.", HelpName = "NAME" };
-        Option<bool> inexact = new("--allow-inexact") { Description = "If the exact state is in doubt or after a gap, restore the nearest earlier one." };
+        TextOption time = new("--time", "TIME", "Restore the store as of this time (2026-03-01T14:05:00Z) or age (10m).");
+        TextOption backup = new("--backup", "NAME", "Start from this full backup, even if it is not verified.");
+        FlagOption inexact = new("--allow-inexact", "If the exact state is in doubt or after a gap, restore the nearest earlier one.");
         Command command = new("restore", "Creates a new cluster from a backup and the archived changes. It has one member and a new id. By default, restores "
             + "the newest archived revision.")
         {
@@ -82,7 +82,7 @@ internal sealed class BackupCommand
     }
 
     private Task<int> RunAsync(Session session, Func<BackupArchive, BackupCatalog[], int> run, CancellationToken cancellationToken) =>
-        _archive.RunAsync(session, session.Parsed.GetValue(_target)!, run, cancellationToken);
+        _archive.RunAsync(session, _target.GetValue(session), run, cancellationToken);
 
     private static async Task<int> ShowStatusAsync(Session session, CancellationToken cancellationToken)
     {
@@ -93,7 +93,7 @@ internal sealed class BackupCommand
         }
         else if (status.Target is not null)
         {
-            string archived = status.ArchivedRevision is { } revision ? $"archived up to revision {Number(revision)}" : "no backup yet";
+            string archived = status.ArchivedRevision is { } revision ? $"archived up to revision {revision}" : "no backup yet";
             session.Print($"{status.Target}: a backup every {ApiDuration.Format(status.IntervalMs ?? 0)}, {archived}\n");
             PrintBackups(session, status.Backups);
         }
@@ -143,7 +143,7 @@ internal sealed class BackupCommand
             }
             else
             {
-                session.Print($"cluster {catalog.Cluster}: {Number(files.Length - bad.Length)} of {TextFormat.Count(files.Length, "file")} verified\n");
+                session.Print($"cluster {catalog.Cluster}: {files.Length - bad.Length} of {TextFormat.Count(files.Length, "file")} verified\n");
                 PrintRanges(session, intact);
             }
 
@@ -171,7 +171,7 @@ internal sealed class BackupCommand
 
         if (intact.Ranges() is not [.., var last] || last.LastRevision < intact.LastRevision)
         {
-            session.Note($"the newest revision of cluster {intact.Cluster}, {Number(intact.LastRevision)}, cannot be restored");
+            session.Note($"the newest revision of cluster {intact.Cluster}, {intact.LastRevision}, cannot be restored");
             return false;
         }
 
@@ -247,20 +247,20 @@ internal sealed class BackupCommand
         : throw new UsageException($"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z, or an age, such as 10m");
 
     private static void PrintBackups(Session session, IEnumerable<BackupInfo> backups) => TablePrinter.Print(session.Io, ["time", "revision", "bytes", "name"],
-        backups.Select(backup => new[] { ArchiveFile.Format(backup.Time), Number(backup.Revision), Number(backup.Bytes), backup.Name }), "bytes", "name");
+        backups.Select(backup => new[] { ArchiveFile.Format(backup.Time), backup.Revision.ToString(), backup.Bytes.ToString(), backup.Name }), "bytes", "name");
 
     private static void PrintRanges(Session session, BackupCatalog catalog)
     {
         long end = 0;
         foreach (RestorableRange range in catalog.Ranges())
         {
-            session.Print(end == 0 || range.FirstRevision == end + 1 ? "" : $"gap:        revisions {Number(end + 1)} to {Number(range.FirstRevision - 1)}\n");
-            session.Print($"restorable: revisions {Number(range.FirstRevision)} to {Number(range.LastRevision)}, "
+            session.Print(end == 0 || range.FirstRevision == end + 1 ? "" : $"gap:        revisions {end + 1} to {range.FirstRevision - 1}\n");
+            session.Print($"restorable: revisions {range.FirstRevision} to {range.LastRevision}, "
                 + $"from {ArchiveFile.Format(range.FirstTime)} to {ArchiveFile.Format(range.LastTime)}\n");
             end = range.LastRevision;
         }
 
-        session.Print(end == catalog.LastRevision ? "" : $"gap:        revisions {Number(end + 1)} to {Number(catalog.LastRevision)}\n");
+        session.Print(end == catalog.LastRevision ? "" : $"gap:        revisions {end + 1} to {catalog.LastRevision}\n");
     }
 
     private static string ToJson(BackupCatalog catalog, IEnumerable<string>? unreadable = null)
@@ -271,6 +271,4 @@ internal sealed class BackupCommand
             new(catalog.Cluster.ToString(), catalog.Manifest?.Members.Split(','), backups, catalog.Ranges(), missing.Length == 0 ? null : missing, unreadable),
             BackupJson.Default.CatalogOutput);
     }
-
-    private static string Number(long number) => number.ToString();
 }

@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -36,14 +37,10 @@ internal static class BenchCommand
             HelpName = "N",
         };
         var reads = new NumberOption<int>("--reads", "The percentage of reads in a mixed workload.", 50) { HelpName = "PERCENT", Max = 100 };
-        var skipPreload = new Option<bool>("--skip-preload") { Description = "Do not write the keys first, because an earlier run did." };
+        var skipPreload = new FlagOption("--skip-preload", "Do not write the keys first, because an earlier run did.");
         Option<string> target = SharedOptions.Text("--target", "raftstore|etcd|null", "raftstore",
             "raftstore; etcd: over gRPC, by default at 127.0.0.1:2379; null: an empty endpoint, by default at 127.0.0.1:7480.");
-        var pids = new Option<string?>("--pids")
-        {
-            Description = "Server processes on this machine. Prints the CPU time they use per operation.",
-            HelpName = "PID,…",
-        };
+        var pids = new TextOption("--pids", "PID,…", "Server processes on this machine. Prints the CPU time they use per operation.");
         var seed = new NumberOption<int>("--seed", "The seed for the keys and values.", 1) { Min = int.MinValue };
         var threads = new NumberOption<int>("--threads", "The thread limit of the load generator. Default: about one per core.") { Min = 1, Max = 64 };
         var command = new Command("bench", "Measures throughput and latency. A narrow terminal gets fewer columns; -o json has everything. "
@@ -192,7 +189,7 @@ internal static class BenchCommand
         var numbers = new List<int>();
         foreach (string part in text.Split(',', StringSplitOptions.TrimEntries))
         {
-            if (!int.TryParse(part, NumberStyles.None, CultureInfo.InvariantCulture, out int number) || number < 1 || number > max)
+            if (!Digits.TryParse(part, out int number) || number < 1 || number > max)
             {
                 throw new UsageException($"{option} '{text}' is not a list of numbers from 1 to {max}");
             }

@@ -52,11 +52,11 @@ internal static class ChaosCommand
 
     private static Command CreateIsolate()
     {
-        var node = new Argument<string>("NODE") { Description = NodeHelp };
+        var node = new TextArgument("NODE", NodeHelp);
         var command = new Command("isolate", "Partitions a node from all others.") { node };
         SetAction(command, (session, nodes, plan) =>
         {
-            ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
+            ChaosNode one = nodes.Find(node.GetValue(session));
             RequireOthers(nodes, "there is nothing to cut it from");
             plan.Partition([[one], [.. nodes.Except(one)]]);
             return $"{one.Name} is cut from all others";
@@ -66,11 +66,11 @@ internal static class ChaosCommand
 
     private static Command CreateZone()
     {
-        var zone = new Argument<string>("ZONE") { Description = "A zone, as kvctl status shows it." };
+        var zone = new TextArgument("ZONE", "A zone, as kvctl status shows it.");
         var command = new Command("zone", "Partitions all nodes of a zone from all others.") { zone };
         SetAction(command, (session, nodes, plan) =>
         {
-            string name = session.Parsed.GetValue(zone)!;
+            string name = zone.GetValue(session);
             ILookup<bool, ChaosNode> isInside = nodes.All.ToLookup(node => node.Zone == name);
             if (isInside.Count < 2)
             {
@@ -85,12 +85,12 @@ internal static class ChaosCommand
 
     private static Command CreateOneway()
     {
-        var from = new Argument<string>("FROM") { Description = NodeHelp };
-        var to = new Argument<string>("TO") { Description = NodeHelp };
+        var from = new TextArgument("FROM", NodeHelp);
+        var to = new TextArgument("TO", NodeHelp);
         var command = new Command("oneway", "Drops messages from one node to another, but not in the other direction.") { from, to };
         SetAction(command, (session, nodes, plan) =>
         {
-            ChaosNode[] pair = [.. nodes.FindAll([session.Parsed.GetValue(from)!, session.Parsed.GetValue(to)!])];
+            ChaosNode[] pair = [.. nodes.FindAll([from.GetValue(session), to.GetValue(session)])];
             if (pair.Length != 2)
             {
                 throw new UsageException("oneway takes two nodes, the sender and the receiver");
@@ -104,10 +104,10 @@ internal static class ChaosCommand
 
     private static Command CreateDelay()
     {
-        var delay = new Argument<string>("DURATION") { Description = "How long to delay each message, such as 200ms; at most 60s." };
+        var delay = new TextArgument("DURATION", "How long to delay each message, such as 200ms; at most 60s.");
         Argument<string[]> senders = Nodes("The nodes whose messages are delayed. Default: all.");
         var command = new Command("delay", "Delays the messages that nodes send.") { delay, senders };
-        int DelayMs(Session session) => Milliseconds(session.Parsed.GetValue(delay)!, ChaosPlan.MaxDelay, "60s");
+        int DelayMs(Session session) => Milliseconds(delay.GetValue(session), ChaosPlan.MaxDelay, "60s");
         SetAction(command, session => DelayMs(session), (session, nodes, plan) =>
         {
             int delayMs = DelayMs(session);
@@ -125,7 +125,7 @@ internal static class ChaosCommand
 
     private static Command CreateStall()
     {
-        var node = new Argument<string>("NODE") { Description = NodeHelp };
+        var node = new TextArgument("NODE", NodeHelp);
         var stall = new Argument<string>("DURATION")
         {
             Description = "How long to delay each write to its log, such as 3s; at most 10m.",
@@ -135,7 +135,7 @@ internal static class ChaosCommand
         int StallMs(Session session) => Milliseconds(session.Parsed.GetValue(stall)!, ChaosPlan.MaxLogStall, "10m");
         SetAction(command, session => StallMs(session), (session, nodes, plan) =>
         {
-            ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
+            ChaosNode one = nodes.Find(node.GetValue(session));
             int stallMs = StallMs(session);
             plan.Add(one, new FaultChange { StallLogMs = stallMs });
             return $"each write to the log of {one.Name} waits {stallMs} ms";
@@ -145,13 +145,13 @@ internal static class ChaosCommand
 
     private static Command CreateSkew()
     {
-        var node = new Argument<string>("NODE") { Description = NodeHelp };
-        var factor = new Argument<string>("FACTOR") { Description = "The speed of its clock, from 0.1 to 10. 1 is normal." };
+        var node = new TextArgument("NODE", NodeHelp);
+        var factor = new TextArgument("FACTOR", "The speed of its clock, from 0.1 to 10. 1 is normal.");
         var command = new Command("skew", "Makes a node's clock fast or slow.") { node, factor };
-        double ClockFactor(Session session) => Factor(session.Parsed.GetValue(factor)!);
+        double ClockFactor(Session session) => Factor(factor.GetValue(session));
         SetAction(command, session => ClockFactor(session), (session, nodes, plan) =>
         {
-            ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
+            ChaosNode one = nodes.Find(node.GetValue(session));
             double times = ClockFactor(session);
             plan.Add(one, new FaultChange { TickFactor = times });
             return $"the clock of {one.Name} runs at {times} times normal speed";

@@ -12,12 +12,9 @@ internal static class CheckCommand
     public static Command Create()
     {
         var duration = new DurationOption("--duration", "How long the clients run.", "30s");
-        var chaos = new Option<string?>("--chaos")
-        {
-            Description = "Faults to inject: flood, kill, failover, pause, zonekill, partition, oneway, delay, grey, stall, reset, zone. The last seven need "
-                + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn. grey delays the leader's links.",
-            HelpName = "FAULT,…",
-        };
+        var chaos = new TextOption("--chaos", "FAULT,…",
+            "Faults to inject: flood, kill, failover, pause, zonekill, partition, oneway, delay, grey, stall, reset, zone. The last seven need "
+                + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn. grey delays the leader's links.");
         Option<string> script = SharedOptions.Text(
             "--cluster-script",
             "FILE",
@@ -33,12 +30,9 @@ internal static class CheckCommand
         var requestTimeout = new DurationOption(
             "--request-timeout", "How long a client waits for a response. After that, the outcome of a write is unknown.", "2s");
         Option<string> report = SharedOptions.Text("--report", "FILE", "check-report.html", "The HTML report to write.");
-        var keep = new Option<bool>("--keep-keys") { Description = "Keep the keys that the check wrote under check/." };
-        var mirror = new Option<string?>("--mirror-to")
-        {
-            Description = "Also check kvctl mirror: mirror the keys into this other cluster, with the same credentials, and abort the mirror at random.",
-            HelpName = "URL,…",
-        };
+        var keep = new FlagOption("--keep-keys", "Keep the keys that the check wrote under check/.");
+        var mirror = new TextOption("--mirror-to", "URL,…",
+            "Also check kvctl mirror: mirror the keys into this other cluster, with the same credentials, and abort the mirror at random.");
         var command = new Command("check",
             "Checks that the cluster is linearizable. Runs concurrent clients against all nodes, records every response, then looks for an order of the "
             + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ.")

@@ -50,7 +50,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
 
     protected Task<CoordinationCall> GrantAsync(int ttlMs, CancellationToken stop)
     {
-        Request grant = new(CallKind.Grant, HttpMethod.Post, $"/v1/leases", FormattableString.Invariant($$"""{"ttl":"{{ttlMs}}ms"}"""))
+        Request grant = new(CallKind.Grant, HttpMethod.Post, "/v1/leases", $$"""{"ttl":"{{ttlMs}}ms"}""")
         {
             Read = (done, json) => done with { Lease = IdOf(json, "id") },
         };
@@ -72,7 +72,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
             throw new OperationCanceledException();
         }
 
-        using HttpRequestMessage message = new(request.Method, FormattableString.Invariant(request.Target));
+        using HttpRequestMessage message = new(request.Method, request.Target);
 
         // Give every write a body, because the HTTP handler may automatically resend a request that has none.
         message.Content = request.Method == HttpMethod.Get ? null : new StringContent(request.Body, Encoding.UTF8, "application/json");
@@ -116,7 +116,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     }
 
     /// <summary>An HTTP request, and the way to interpret its response.</summary>
-    protected sealed record Request(CallKind Kind, HttpMethod Method, FormattableString Target, string Body = "")
+    protected sealed record Request(CallKind Kind, HttpMethod Method, string Target, string Body = "")
     {
         public IReadOnlyList<(string Name, string Value)> Headers { get; init; } = [];
 

@@ -1,3 +1,5 @@
+using RaftStore.Contracts;
+
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>One leader's term.</summary>
@@ -27,7 +29,7 @@ internal sealed class LeaderHistory
     /// <summary>Records the leader and term from the headers of a response. The leader or the term is null if the response lacks that header.</summary>
     public void Learn(string? leader, string? term, long nowUs)
     {
-        if (string.IsNullOrEmpty(leader) || !long.TryParse(term, NumberStyles.None, CultureInfo.InvariantCulture, out long number)
+        if (string.IsNullOrEmpty(leader) || !Digits.TryParse(term, out long number)
             || number <= Volatile.Read(ref _newestTerm))
         {
             return;

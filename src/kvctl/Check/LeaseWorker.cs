@@ -1,5 +1,4 @@
 using RaftStore.Verification.Coordination;
-using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
@@ -18,7 +17,7 @@ internal sealed class LeaseWorker(CheckContext load, int seed, string prefix) : 
         }
 
         List<CoordinationCall> calls = Begin(grant, ttlMs);
-        string keys = Invariant($"{prefix}{grant.Lease}/");
+        string keys = $"{prefix}{grant.Lease}/";
         Request attach = Attach(keys, grant.Lease);
         Request revoke = new(CallKind.Release, HttpMethod.Delete, $"/v1/leases/{grant.Lease}") { GoneErrors = ["lease-not-found"] };
         Request list = new(CallKind.Read, HttpMethod.Get, $"/v1/kv?prefix={Uri.EscapeDataString(keys)}")
@@ -57,8 +56,8 @@ internal sealed class LeaseWorker(CheckContext load, int seed, string prefix) : 
     private static Request Attach(string keys, long lease)
     {
         IEnumerable<string> puts = Enumerable.Range(0, LeaseModel.Keys)
-            .Select(key => Invariant($$$"""{"put":{"key":"{{{keys}}}{{{key}}}","value":"held","lease":"{{{lease}}}"}}"""));
-        return new(CallKind.Write, HttpMethod.Post, $"/v1/txn", $$"""{"encoding":"utf8","success":[{{string.Join(',', puts)}}]}""")
+            .Select(key => $$$"""{"put":{"key":"{{{keys}}}{{{key}}}","value":"held","lease":"{{{lease}}}"}}""");
+        return new(CallKind.Write, HttpMethod.Post, "/v1/txn", $$"""{"encoding":"utf8","success":[{{string.Join(',', puts)}}]}""")
         {
             GoneErrors = ["lease-not-found"],
         };

@@ -1,5 +1,4 @@
 using RaftStore.Verification.Coordination;
-using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
@@ -29,9 +28,9 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
         List<CoordinationCall> calls = Begin(grant, TtlMs);
         long token = grant.Revision;
         Request release = new(CallKind.Release, HttpMethod.Delete, $"/v1/locks/{_name}?token={token}") { GoneErrors = ["lock-held", "lock-not-held"] };
-        Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{_name}?prev=true", Invariant($"{token}"))
+        Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{_name}?prev=true", $"{token}")
         {
-            Headers = [("RaftStore-Fence", Invariant($"{_name}={token}"))],
+            Headers = [("RaftStore-Fence", $"{_name}={token}")],
             GoneErrors = ["fence-failed"],
             Read = (done, json) => done with { Revision = json.GetProperty("revision").GetInt64(), Replaced = WriteOf(json.GetProperty("prev")) },
         };
@@ -61,7 +60,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
     private Task<CoordinationCall> AcquireAsync(int waitMs, CancellationToken stop)
     {
         // The request names no owner, so each request is a separate acquisition. No two acquisitions may get the same token.
-        string body = Invariant($$"""{"ttl":"{{TtlMs}}ms","wait":"{{waitMs}}ms"}""");
+        string body = $$"""{"ttl":"{{TtlMs}}ms","wait":"{{waitMs}}ms"}""";
         Request acquire = new(CallKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
         {
             Read = (done, json) => done with { Lease = IdOf(json, "lease"), Revision = json.GetProperty("token").GetInt64() },
@@ -80,9 +79,9 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
         }
 
         // etcd's API cannot try a lock without waiting, so the timeout also allows for the request itself.
-        Request acquire = new(CallKind.Grant, HttpMethod.Post, $"/v3/lock/lock", Invariant($$"""{"name":"{{Base64(name)}}","lease":"{{lease.Lease}}"}"""))
+        Request acquire = new(CallKind.Grant, HttpMethod.Post, "/v3/lock/lock", $$"""{"name":"{{Base64(name)}}","lease":"{{lease.Lease}}"}""")
         {
-            Headers = [("Grpc-Timeout", Invariant($"{waitMs + 250}m"))],
+            Headers = [("Grpc-Timeout", $"{waitMs + 250}m")],
         };
         CoordinationCall locked = await SendAsync(acquire, stop);
         if (!locked.IsDone)
@@ -90,8 +89,8 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
             return locked;
         }
 
-        string key = Invariant($"{name}/{lease.Lease:x}");
-        Request readToken = new(CallKind.Grant, HttpMethod.Post, $"/v3/kv/range", $$"""{"key":"{{Base64(key)}}"}""")
+        string key = $"{name}/{lease.Lease:x}";
+        Request readToken = new(CallKind.Grant, HttpMethod.Post, "/v3/kv/range", $$"""{"key":"{{Base64(key)}}"}""")
         {
             Read = (done, json) => done with { Revision = IdOf(json.GetProperty("kvs")[0], "create_revision") },
         };

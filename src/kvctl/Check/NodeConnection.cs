@@ -244,7 +244,7 @@ internal sealed class NodeConnection : IDisposable
         response.Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
 
     private static long RevisionOf(HttpResponseMessage response) =>
-        long.TryParse(HeaderOf(response, "RaftStore-Revision"), NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision : -1;
+        Digits.TryParse(HeaderOf(response, "RaftStore-Revision"), out long revision) ? revision : -1;
 
     private static long TagOf(HttpResponseMessage response) =>
         response.Headers.ETag is { } tag && long.TryParse(tag.Tag.Trim('"'), NumberStyles.None, CultureInfo.InvariantCulture, out long revision)

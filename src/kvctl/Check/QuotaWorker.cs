@@ -1,6 +1,5 @@
 using RaftStore.Contracts;
 using RaftStore.Verification.Coordination;
-using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
@@ -23,7 +22,7 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
     {
         Calls.Add(await SendAsync(NextWrite() with { GoneErrors = ["prefix-quota-reached"] }, stop) with { Sequence = _sequence });
         long? reportedBytes = null;
-        CoordinationCall usage = await SendAsync(new(CallKind.Read, HttpMethod.Get, $"/v1/quotas")
+        CoordinationCall usage = await SendAsync(new(CallKind.Read, HttpMethod.Get, "/v1/quotas")
         {
             Read = (done, json) =>
             {
@@ -51,11 +50,11 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
 
     private Request NextWrite()
     {
-        string value = Invariant($"{++_sequence}").PadLeft(Random.Next(MaxValueBytes), '0');
+        string value = $"{++_sequence}".PadLeft(Random.Next(MaxValueBytes), '0');
         int key = Random.Next(Keys);
-        string other = Invariant($"{prefix}{(key + Random.Next(1, Keys)) % Keys}");
-        string path = Uri.EscapeDataString(Invariant($"{prefix}{key}"));
-        string put = Invariant($$$"""{"put":{"key":"{{{prefix}}}{{{key}}}","value":"{{{value}}}"}}""");
+        string other = $"{prefix}{(key + Random.Next(1, Keys)) % Keys}";
+        string path = Uri.EscapeDataString($"{prefix}{key}");
+        string put = $$$"""{"put":{"key":"{{{prefix}}}{{{key}}}","value":"{{{value}}}"}}""";
         return Random.Next(6) switch
         {
             0 => new(CallKind.Write, HttpMethod.Delete, $"/v1/kv/{path}"),
@@ -66,6 +65,6 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
         };
 
         static Request Transaction(string operations) =>
-            new(CallKind.Write, HttpMethod.Post, $"/v1/txn", $$"""{"encoding":"utf8","success":[{{operations}}]}""");
+            new(CallKind.Write, HttpMethod.Post, "/v1/txn", $$"""{"encoding":"utf8","success":[{{operations}}]}""");
     }
 }

@@ -1,5 +1,4 @@
 using RaftStore.Verification.Coordination;
-using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
@@ -13,7 +12,7 @@ internal sealed class SessionWorker(CheckContext load, int seed, string prefix) 
     {
         CoordinationCall grant = await OpenAsync(stop);
         List<CoordinationCall> calls = Begin(grant, TtlMs);
-        string key = Uri.EscapeDataString(Invariant($"{prefix}{grant.Lease}/count"));
+        string key = Uri.EscapeDataString($"{prefix}{grant.Lease}/count");
         Request read = new(CallKind.Read, HttpMethod.Get, $"/v1/kv?prefix={key}")
         {
             Read = (done, json) => done with { Version = json.GetProperty("items").EnumerateArray().Sum(item => item.GetProperty("version").GetInt64()) },
@@ -35,7 +34,7 @@ internal sealed class SessionWorker(CheckContext load, int seed, string prefix) 
     /// recorded, because even an attempt without a response may have opened the session.</summary>
     private async Task<CoordinationCall> OpenAsync(CancellationToken stop)
     {
-        Request open = new(CallKind.Grant, HttpMethod.Post, $"/v1/sessions")
+        Request open = new(CallKind.Grant, HttpMethod.Post, "/v1/sessions")
         {
             Headers = [("Idempotency-Key", $"check-{Guid.NewGuid():n}")],
             Read = (done, json) => done with { Lease = IdOf(json, "id") },
@@ -51,10 +50,10 @@ internal sealed class SessionWorker(CheckContext load, int seed, string prefix) 
 
     private async Task<CoordinationCall> WriteAsync(long session, string key, long sequence, CancellationToken stop)
     {
-        (string, string) once = ("Idempotency-Key", Invariant($"{session}.{sequence}"));
-        Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{key}", Invariant($"{sequence}"))
+        (string, string) once = ("Idempotency-Key", $"{session}.{sequence}");
+        Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{key}", $"{sequence}")
         {
-            Headers = sequence > SessionModel.ResultsKept ? [once, ("RaftStore-Session-Ack", Invariant($"{sequence - SessionModel.ResultsKept}"))] : [once],
+            Headers = sequence > SessionModel.ResultsKept ? [once, ("RaftStore-Session-Ack", $"{sequence - SessionModel.ResultsKept}")] : [once],
             GoneErrors = ["session-expired"],
             Read = (done, json) => done with { Revision = json.GetProperty("revision").GetInt64(), Version = json.GetProperty("version").GetInt64() },
         };

@@ -78,6 +78,6 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
             hashes[nodes[i].Node.Name] = hash.Hash ?? string.Empty;
         }
 
-        return (new StateComparison(hashes.Values.Distinct(StringComparer.Ordinal).Count() == 1, applied[0], hashes, null), string.Empty);
+        return (new StateComparison(hashes.Values.Distinct().Count() == 1, applied[0], hashes, null), string.Empty);
     }
 }

@@ -17,7 +17,7 @@ internal static class ContextCommand
 
     private static Command CreateAdd()
     {
-        Argument<string> name = Name();
+        TextArgument name = Name();
         var command = new Command("add",
             "Saves --endpoints as a context, with the cluster's id if it responds. The first context becomes the current one.") { name };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
@@ -33,7 +33,7 @@ internal static class ContextCommand
                 throw new UsageException($"{view.ForeignNodes[0].Address} belongs to another cluster, {view.ForeignNodes[0].ClusterId}; nothing was saved");
             }
 
-            string added = session.Parsed.GetValue(name)!;
+            string added = name.GetValue(session);
             ContextFile file = ContextFile.Read(session.Io);
             string endpoints = string.Join(',', session.Endpoints.Select(endpoint => endpoint.GetLeftPart(UriPartial.Authority)));
             string? caFile = session.CaFile is { } path ? Path.GetFullPath(path) : null;
@@ -82,12 +82,12 @@ internal static class ContextCommand
     /// <summary>Creates a command that changes one context. The command prints the message that the <paramref name="change"/> callback returns.</summary>
     private static Command CreateChange(string verb, string description, Func<ContextFile, string, string> change)
     {
-        Argument<string> name = Name();
+        TextArgument name = Name();
         var command = new Command(verb, description) { name };
         command.SetAction(isWrite: false, (session, _) =>
         {
             ContextFile file = ContextFile.Read(session.Io);
-            string done = change(file, session.Parsed.GetValue(name)!);
+            string done = change(file, name.GetValue(session));
             file.Save();
             session.Note(done);
             if (file.Current is not null && session.Io.Environment("KVCTL_ENDPOINTS") is { Length: > 0 })
@@ -114,5 +114,5 @@ internal static class ContextCommand
         return $"removed {name}";
     }
 
-    private static Argument<string> Name() => new("NAME") { Description = "The name of the context, such as prod." };
+    private static TextArgument Name() => new("NAME", "The name of the context, such as prod.");
 }

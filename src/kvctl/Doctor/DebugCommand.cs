@@ -16,15 +16,11 @@ internal static class DebugCommand
 
     public static Command Create()
     {
-        var file = new Argument<string?>("FILE")
-        {
-            Description = "The archive to create. Default: raftstore-debug-TIME.tar.gz. An existing file is never overwritten.",
-            Arity = ArgumentArity.ZeroOrOne,
-        };
+        var file = new OptionalArgument("FILE", "The archive to create. Default: raftstore-debug-TIME.tar.gz. An existing file is never overwritten.");
         var bundle = new Command("bundle", "Saves an archive for a bug report. It has the findings of doctor, and each member's status, settings and metrics. "
             + "The archive holds no keys, values, accounts or secrets. It does hold the members' names and addresses. It needs no quorum.") { file };
         bundle.SetAction(isWrite: false, (session, cancellationToken) => RunAsync(
-            session, session.Parsed.GetValue(file) ?? $"raftstore-debug-{DateTime.UtcNow:yyyyMMdd-HHmmss}.tar.gz", cancellationToken));
+            session, file.GetValue(session) ?? $"raftstore-debug-{DateTime.UtcNow:yyyyMMdd-HHmmss}.tar.gz", cancellationToken));
         return new Command("debug", "Collects diagnostics for a bug report.") { bundle };
     }
 
@@ -67,9 +63,7 @@ internal static class DebugCommand
         string manifest = Json.Line(new(cluster.Now, version, missing), DoctorJson.Default.ManifestOutput);
         Save(path, parts.Prepend(DebugBundleFile.Text("manifest.json", manifest)));
         Array.ForEach(missing, part => session.Note($"missing in the bundle: {part}"));
-        session.Print(session.IsJson
-            ? Json.Line(new(path), DoctorJson.Default.DebugOutput)
-            : $"saved the diagnostics of {TextFormat.Count(cluster.Nodes.Count, "member")} to {path}\n");
+        session.Print(new(path), DoctorJson.Default.DebugOutput, $"saved the diagnostics of {TextFormat.Count(cluster.Nodes.Count, "member")} to {path}\n");
         return ExitCode.Ok;
     }
 

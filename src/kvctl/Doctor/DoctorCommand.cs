@@ -8,7 +8,7 @@ internal static class DoctorCommand
 {
     public static Command Create()
     {
-        var strict = new Option<bool>("--strict") { Description = "Exit with 6 for warnings too." };
+        var strict = new FlagOption("--strict", "Exit with 6 for warnings too.");
         var command = new Command("doctor", "Finds problems in the cluster. Checks the members, their zones, agreement, versions, sync time, clocks, limits, "
             + "memory, certificates, backups and mirrors, and says what to do about each problem. It changes nothing and needs no quorum. Exits with 6 if it "
             + "finds an error, and with 4 if no node responds.")
@@ -26,9 +26,9 @@ internal static class DoctorCommand
                 return ExitCode.Unavailable;
             }
 
-            session.Print(session.IsJson ? diagnosis.ToJson() : diagnosis.ToText(session.Io.IsOutputTerminal ? session.Io.TerminalWidth() : int.MaxValue));
+            session.Print(session.IsJson ? diagnosis.ToJson() : diagnosis.ToText(session.Io.WrapWidth));
             return !cluster.View.HasReachableNode ? ExitCode.Unavailable
-                : diagnosis.Verdict >= (session.Parsed.GetValue(strict) ? Severity.Warning : Severity.Error) ? ExitCode.CheckFailed : ExitCode.Ok;
+                : diagnosis.Verdict >= (strict.GetValue(session) ? Severity.Warning : Severity.Error) ? ExitCode.CheckFailed : ExitCode.Ok;
         });
         return command;
     }

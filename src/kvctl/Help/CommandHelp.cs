@@ -102,7 +102,7 @@ internal static class CommandHelp
     {
         HelpWriter help = new(io.IsOutputTerminal ? io.TerminalWidth() : 0);
         compose(help);
-        io.Output.Write(Encoding.UTF8.GetBytes(help.ToString()));
+        io.Write(help.ToString());
     }
 
     private static (string Name, string Text) Row(Command command) => (command.Name, Summary(command));

@@ -10,26 +10,26 @@ internal static class DiffCommand
 {
     public static Command Create()
     {
-        var prefix = new Argument<string?>("PREFIX") { Description = "Compare the keys that begin with this. Default: all.", Arity = ArgumentArity.ZeroOrOne };
+        var prefix = new OptionalArgument("PREFIX", "Compare the keys that begin with this. Default: all.");
         var from = new MomentOption("--from", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to start from.") { Required = true };
         var to = new MomentOption("--to", "The moment to compare it with. Default: now.");
-        var keysOnly = new Option<bool>("--keys-only") { Description = "Print one line for each key: 'created', 'changed' or 'deleted', a tab and the key." };
-        var summary = new Option<bool>("--summary") { Description = "Print only how many keys were created, changed and deleted." };
+        var keysOnly = new FlagOption("--keys-only", "Print one line for each key: 'created', 'changed' or 'deleted', a tab and the key.");
+        var summary = new FlagOption("--summary", "Print only how many keys were created, changed and deleted.");
         var command = new Command("diff", "Shows what differs between two moments, as a unified diff. A binary value or a very large change gets one line.")
         {
             prefix, from, to, keysOnly, summary,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            KeyRange range = KeyRange.Prefix(session.PrefixBytes(session.Parsed.GetValue(prefix) ?? ""));
+            KeyRange range = KeyRange.Prefix(session.PrefixBytes(prefix.GetValue(session) ?? ""));
             long first = await MomentOption.ResolveAsync(session, from.GetValue(session)!, cancellationToken);
             long last = await to.ResolveAsync(session, cancellationToken)
                 ?? (await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)).Revision;
-            bool isSummary = session.Parsed.GetValue(summary);
+            bool isSummary = summary.GetValue(session);
             DiffOptions options = new()
             {
                 To = Moment.FromRevision(last),
-                KeysOnly = isSummary || session.Parsed.GetValue(keysOnly),
+                KeysOnly = isSummary || keysOnly.GetValue(session),
                 Consistency = session.Consistency,
             };
             IAsyncEnumerable<EntryDifference> differences = session.Client.History.DiffAsync(range, Moment.FromRevision(first), options, cancellationToken);
@@ -53,7 +53,7 @@ internal static class DiffCommand
             else
             {
                 string kind = difference.Before is null ? "created" : difference.After is null ? "deleted" : "changed";
-                io.Output.Write(Encoding.UTF8.GetBytes($"{kind}\t{TerminalEscaper.Line(difference.Key.Span)}\n"));
+                io.Write($"{kind}\t{TerminalEscaper.Line(difference.Key.Span)}\n");
             }
         }
     }
@@ -80,7 +80,7 @@ internal static class DiffCommand
             _ = difference.Before is null ? created++ : difference.After is null ? deleted++ : changed++;
         }
 
-        session.Print(session.IsJson ? Json.Line(new(from, to, created, changed, deleted), HistoryJson.Default.DiffSummaryOutput)
-            : $"from revision {from} to {to}: {created} created, {changed} changed, {deleted} deleted\n");
+        session.Print(new(from, to, created, changed, deleted), HistoryJson.Default.DiffSummaryOutput,
+            $"from revision {from} to {to}: {created} created, {changed} changed, {deleted} deleted\n");
     }
 }

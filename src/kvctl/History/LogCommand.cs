@@ -13,7 +13,7 @@ internal static class LogCommand
 
     public static Command Create()
     {
-        var prefix = new Argument<string?>("PREFIX") { Description = "Show the keys that begin with this. Default: all.", Arity = ArgumentArity.ZeroOrOne };
+        var prefix = new OptionalArgument("PREFIX", "Show the keys that begin with this. Default: all.");
         var since = new MomentOption("--since", "Show only the revisions after this revision, age (10m) or time (2026-03-01T12:00:00Z).");
         var until = new MomentOption("--until", "Show only the revisions up to this moment.");
         NumberOption<long> limit = SharedOptions.Limit($"Stop after this many revisions. Default: {TerminalRevisions} on a terminal, otherwise all.");
@@ -26,7 +26,7 @@ internal static class LogCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            string text = session.Parsed.GetValue(prefix) ?? "";
+            string text = prefix.GetValue(session) ?? "";
             (KeyRange range, int maxChanges) = (KeyRange.Prefix(session.PrefixBytes(text)), changes.GetRequiredValue(session));
             long max = limit.GetValue(session) ?? (session.Io.IsOutputTerminal && !session.IsJson ? TerminalRevisions : long.MaxValue);
             int minDeletes = deletes.GetValue(session) ?? 0;

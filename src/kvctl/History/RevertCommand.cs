@@ -15,16 +15,13 @@ internal sealed class RevertCommand
     /// <summary>How many keys the preview shows, so that it fits on a screen or two.</summary>
     private const int ShownKeys = 10;
 
-    private readonly Argument<string> _prefix = new("PREFIX") { Description = "Revert the keys that begin with this; \"\" is every key." };
+    private readonly TextArgument _prefix = new("PREFIX", "Revert the keys that begin with this; \"\" is every key.");
     private readonly MomentOption _to = new("--to", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to return to.") { Required = true };
-    private readonly Option<bool> _dryRun = new("--dry-run") { Description = "Show the whole diff, and change nothing." };
-    private readonly Option<bool> _yes = new("--yes", "-y") { Description = "Do not ask. Without this, the answer is read from standard input." };
+    private readonly FlagOption _dryRun = new("--dry-run", "Show the whole diff, and change nothing.");
+    private readonly FlagOption _yes = new("--yes", "Do not ask. Without this, the answer is read from standard input.", "-y");
 
-    private readonly Option<string> _fromBackup = new("--from-backup")
-    {
-        Description = "Take the old values from the automatic backups in the nodes' --backup-to, if the history no longer has them.",
-        HelpName = "TARGET",
-    };
+    private readonly TextOption _fromBackup = new("--from-backup", "TARGET",
+        "Take the old values from the automatic backups in the nodes' --backup-to, if the history no longer has them.");
 
     private readonly ArchiveOptions _archive = new();
 
@@ -43,8 +40,8 @@ internal sealed class RevertCommand
 
     private async Task<int> RunAsync(Session session, CancellationToken cancellationToken)
     {
-        (byte[] prefix, Moment to) = (session.PrefixBytes(session.Parsed.GetValue(_prefix)!), _to.GetValue(session)!);
-        string? target = session.Parsed.GetValue(_fromBackup);
+        (byte[] prefix, Moment to) = (session.PrefixBytes(_prefix.GetValue(session)), _to.GetValue(session)!);
+        string? target = _fromBackup.GetValue(session);
         if (target is null && _archive.All.FirstOrDefault(option => session.Parsed.GetResult(option) is { Implicit: false }) is { } stray)
         {
             throw new UsageException($"{stray.Name} needs --from-backup");
@@ -55,7 +52,7 @@ internal sealed class RevertCommand
         {
             if (backup is not null)
             {
-                await backup.PrepareAsync(_archive, target!, to, namesAllLeased: session.Parsed.GetValue(_dryRun), cancellationToken);
+                await backup.PrepareAsync(_archive, target!, to, namesAllLeased: _dryRun.GetValue(session), cancellationToken);
                 return await ConfirmAsync(session, backup, cancellationToken);
             }
 
@@ -86,8 +83,8 @@ internal sealed class RevertCommand
     /// <summary>Shows the preview, asks, and reverts.</summary>
     private async Task<int> ConfirmAsync(Session session, IRevert revert, CancellationToken cancellationToken)
     {
-        (RevertResult preview, string word) = (revert.Preview, TextFormat.ShellWord(session.Parsed.GetValue(_prefix)!));
-        (bool isFinal, bool asks) = (session.Parsed.GetValue(_dryRun) || preview.Puts + preview.Deletes == 0, !session.Parsed.GetValue(_yes));
+        (RevertResult preview, string word) = (revert.Preview, TextFormat.ShellWord(_prefix.GetValue(session)));
+        (bool isFinal, bool asks) = (_dryRun.GetValue(session) || preview.Puts + preview.Deletes == 0, !_yes.GetValue(session));
         await ShowAsync(session, revert, isFinal, asks, cancellationToken);
         if (preview is { To: <= 1, Deletes: > 0 })
         {
@@ -148,7 +145,7 @@ internal sealed class RevertCommand
                 + (unnamed > 0 ? $"    and {unnamed} more; {revert.ShowsAllLeased} shows them\n" : "");
         }
 
-        io.Output.Write(Encoding.UTF8.GetBytes(text));
+        io.Write(text);
     }
 
     /// <exception cref="UsageException">The input has ended.</exception>
@@ -181,8 +178,8 @@ internal sealed class RevertCommand
             return ExitCode.ConditionFailed;
         }
 
-        session.Print(session.IsJson ? Json.Line(RevertOutput.Of(result), HistoryJson.Default.RevertOutput)
-            : $"restored {result.Puts}, deleted {result.Deletes}, revision {result.Revision}\nto undo this: kvctl revert {word} --to {preview.Revision}\n");
+        session.Print(RevertOutput.Of(result), HistoryJson.Default.RevertOutput,
+            $"restored {result.Puts}, deleted {result.Deletes}, revision {result.Revision}\nto undo this: kvctl revert {word} --to {preview.Revision}\n");
         return ExitCode.Ok;
     }
 }

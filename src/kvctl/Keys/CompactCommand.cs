@@ -10,12 +10,12 @@ internal static class CompactCommand
 {
     public static Command Create()
     {
-        var revision = new Argument<string>("REV") { Description = "The oldest revision that stays readable, or its age (7d) or time (2026-03-01T12:00:00Z)." };
+        var revision = new TextArgument("REV", "The oldest revision that stays readable, or its age (7d) or time (2026-03-01T12:00:00Z).");
         var command = new Command("compact", "Compacts the history before a revision. Current values stay.") { revision };
         command.Aliases.Add("compaction");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            Moment moment = MomentOption.Parse(revision.Name, session.Parsed.GetValue(revision)!);
+            Moment moment = MomentOption.Parse(revision.Name, revision.GetValue(session));
             long target, present;
             try
             {
@@ -25,14 +25,12 @@ internal static class CompactCommand
             catch (RaftStoreException e) when (e.Status == 410)
             {
                 // The revision is already compacted, perhaps by an earlier run of this command.
-                session.Print(session.IsJson ? Json.Line(new(AlreadyCompacted: true), KeysJson.Default.CompactOutput)
-                    : $"the history before {(moment.Revision is null ? "" : "revision ")}{moment} was dropped already\n");
+                session.Print(new(AlreadyCompacted: true), KeysJson.Default.CompactOutput,
+                    $"the history before {(moment.Revision is null ? "" : "revision ")}{moment} was dropped already\n");
                 return ExitCode.Ok;
             }
 
-            session.Print(session.IsJson
-                ? Json.Line(new(present, target), ApiJson.Default.CompactResponse)
-                : $"revisions {target} to {present} can be read\n");
+            session.Print(new(present, target), ApiJson.Default.CompactResponse, $"revisions {target} to {present} can be read\n");
             return ExitCode.Ok;
         });
         return command;

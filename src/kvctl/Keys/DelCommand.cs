@@ -12,20 +12,16 @@ internal static class DelCommand
 
     public static Command Create()
     {
-        var key = new Argument<string?>("KEY") { Description = "The key.", Arity = ArgumentArity.ZeroOrOne };
-        var prefix = new Option<string?>(
-            "--prefix")
-        {
-            Description = "Delete every key with this prefix, in one revision. More keys than the setting requestCostMax allows are deleted in batches.",
-            HelpName = "P"
-        };
+        var key = new OptionalArgument("KEY", "The key.");
+        var prefix = new TextOption("--prefix", "P",
+            "Delete every key with this prefix, in one revision. More keys than the setting requestCostMax allows are deleted in batches.");
         var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete.") { key, prefix };
         command.Aliases.Add("delete");
         command.Aliases.Add("rm");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             long? first = null;
-            DeleteResult result = (session.Parsed.GetValue(key), session.Parsed.GetValue(prefix)) switch
+            DeleteResult result = (key.GetValue(session), prefix.GetValue(session)) switch
             {
                 ({ } one, null) => await session.Client.DeleteAsync(Session.KeyBytes("key", one), cancellationToken: cancellationToken),
                 (null, { Length: > 0 } many) => await DeletePrefixAsync(session, session.PrefixBytes(many), revision => first ??= revision, cancellationToken),
@@ -33,7 +29,7 @@ internal static class DelCommand
                 _ => throw new UsageException("give either a KEY or --prefix P"),
             };
             int code = Report(session, result);
-            if (code == ExitCode.Ok && session is { IsJson: false, Io.IsOutputTerminal: true } && session.Parsed.GetValue(prefix) is { } common)
+            if (code == ExitCode.Ok && session is { IsJson: false, Io.IsOutputTerminal: true } && prefix.GetValue(session) is { } common)
             {
                 session.Note($"to undo this: kvctl revert {TextFormat.ShellWord(common)} --to {(first ?? result.Revision) - 1}");
             }

@@ -7,12 +7,10 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary><c>kvctl get KEY</c>: prints the value, byte for byte.</summary>
 internal static class GetCommand
 {
-    private static readonly byte[] NewLine = [(byte)'\n'];
-
     public static Command Create()
     {
-        var key = new Argument<string>("KEY") { Description = "The key." };
-        var meta = new Option<bool>("--meta") { Description = "Print the key's revisions, version, size, time and author instead of its value." };
+        var key = new TextArgument("KEY", "The key.");
+        var meta = new FlagOption("--meta", "Print the key's revisions, version, size, time and author instead of its value.");
         MomentOption at = SharedOptions.At("Read the value");
         var minRevision = new NumberOption<long>("--min-revision", "Wait until the serving node has this revision, such as the one of your last write.");
         var maxStaleness = new DurationOption("--max-staleness", "With --consistency stale: skip nodes that may be further behind than this, such as 2s.");
@@ -33,7 +31,7 @@ internal static class GetCommand
                 Revision = await at.ResolveAsync(session, cancellationToken),
                 WithLastChange = true,
             };
-            return await RunAsync(session, session.Parsed.GetValue(key)!, read, session.Parsed.GetValue(meta), cancellationToken);
+            return await RunAsync(session, key.GetValue(session), read, meta.GetValue(session), cancellationToken);
         });
         return command;
     }
@@ -79,8 +77,7 @@ internal static class GetCommand
         }
         else if (session.Io.IsOutputTerminal)
         {
-            session.Print(TerminalEscaper.Terminal(item.Value.Span));
-            session.Io.Output.Write(NewLine);
+            session.Print(TerminalEscaper.Terminal(item.Value.Span) + "\n");
         }
         else
         {

@@ -11,7 +11,7 @@ internal static class HistoryCommand
 {
     public static Command Create()
     {
-        var key = new Argument<string>("KEY") { Description = "The key." };
+        var key = new TextArgument("KEY", "The key.");
         NumberOption<long> limit = SharedOptions.Limit("Stop after this many lines.");
         var command = new Command(
             "history",
@@ -23,7 +23,7 @@ internal static class HistoryCommand
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             long limitValue = limit.GetValue(session) ?? long.MaxValue;
-            string name = session.Parsed.GetValue(key)!;
+            string name = key.GetValue(session);
             IAsyncEnumerable<HistoryEntry> steps = WalkAsync(session, Session.KeyBytes("key", name), cancellationToken);
             return session.IsJson ? PrintJsonAsync(session, steps, limitValue) : PrintTextAsync(session, steps, limitValue, name);
         });

@@ -9,14 +9,14 @@ internal static class ListCommand
 {
     public static Command Create()
     {
-        var prefix = new Argument<string?>("PREFIX") { Description = "List the keys that begin with this. Default: all.", Arity = ArgumentArity.ZeroOrOne };
-        var prefixOption = new Option<string?>("--prefix") { Description = "The same as PREFIX.", HelpName = "P" };
-        var start = new Option<string?>("--start") { Description = "Begin with this key, or the next one after it.", HelpName = "KEY" };
-        var end = new Option<string?>("--end") { Description = "Stop before this key.", HelpName = "KEY" };
-        var reverse = new Option<bool>("--reverse") { Description = "List the last key first." };
+        var prefix = new OptionalArgument("PREFIX", "List the keys that begin with this. Default: all.");
+        var prefixOption = new TextOption("--prefix", "P", "The same as PREFIX.");
+        var start = new TextOption("--start", "KEY", "Begin with this key, or the next one after it.");
+        var end = new TextOption("--end", "KEY", "Stop before this key.");
+        var reverse = new FlagOption("--reverse", "List the last key first.");
         NumberOption<long> limit = SharedOptions.Limit("Stop after this many keys.");
-        var keysOnly = new Option<bool>("--keys-only") { Description = "Leave out the values." };
-        var count = new Option<bool>("--count") { Description = "Print only how many keys there are." };
+        var keysOnly = new FlagOption("--keys-only", "Leave out the values.");
+        var count = new FlagOption("--count", "Print only how many keys there are.");
         MomentOption at = SharedOptions.At("List the keys");
         var command = new Command(
             "list",
@@ -76,7 +76,7 @@ internal static class ListCommand
     private static async Task<int> CountAsync(Session session, KeyRange range, long? revision, CancellationToken cancellationToken)
     {
         long count = await session.Client.CountAsync(range, new ListOptions { Consistency = session.Consistency, Revision = revision }, cancellationToken);
-        session.Print((session.IsJson ? Json.Serialize(new(count), KeysJson.Default.CountOutput) : count.ToString()) + "\n");
+        session.Print(new(count), KeysJson.Default.CountOutput, $"{count}\n");
         return ExitCode.Ok;
     }
 

@@ -10,34 +10,27 @@ internal static class PutCommand
 {
     public static Command Create()
     {
-        var key = new Argument<string>("KEY") { Description = "The key." };
-        var value = new Argument<string?>("VALUE")
-        {
-            Description = "The value. - reads it from standard input, byte for byte.",
-            Arity = ArgumentArity.ZeroOrOne,
-        };
-        var file = new Option<string?>("--file", "-f") { Description = "Read the value from this file, byte for byte.", HelpName = "FILE" };
+        var key = new TextArgument("KEY", "The key.");
+        var value = new OptionalArgument("VALUE", "The value. - reads it from standard input, byte for byte.");
+        var file = new TextOption("--file", "FILE", "Read the value from this file, byte for byte.", "-f");
         var ifRevision = new Option<long?>(
             "--if-revision")
         { Description = "Only if this revision was the last to change the key; 0: only if the key does not exist.", HelpName = "N" };
-        var ifAbsent = new Option<bool>("--if-absent") { Description = "Only if the key does not exist." };
-        var prev = new Option<bool>("--prev") { Description = "Print the value that was replaced." };
+        var ifAbsent = new FlagOption("--if-absent", "Only if the key does not exist.");
+        var prev = new FlagOption("--prev", "Print the value that was replaced.");
         DurationOption ttl = SharedOptions.Ttl("TIME", "Delete the key after this time, such as 30s, unless it is written again.");
         var lease = new Option<long?>("--lease") { Description = "Delete the key when this lease ends; see lease grant.", HelpName = "ID" };
-        var once = new Option<string?>("--idempotency-key")
-        {
-            Description = "Apply the write at most once, even if the command is repeated with this idempotency key within 10 minutes.",
-            HelpName = "KEY",
-        };
+        var once = new TextOption("--idempotency-key", "KEY",
+            "Apply the write at most once, even if the command is repeated with this idempotency key within 10 minutes.");
         var command = new Command("put", "Writes a key. Exit code 0 means that a majority has the value on disk.") { key, value, file, ifRevision,
             ifAbsent, prev, ttl, lease, once };
         command.Aliases.Add("set");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            WriteCondition condition = Condition(session.Parsed.GetValue(ifRevision), session.Parsed.GetValue(ifAbsent));
-            byte[] keyBytes = Session.KeyBytes("key", session.Parsed.GetValue(key)!);
-            string? text = session.Parsed.GetValue(value);
-            byte[] bytes = (text, session.Parsed.GetValue(file)) switch
+            WriteCondition condition = Condition(session.Parsed.GetValue(ifRevision), ifAbsent.GetValue(session));
+            byte[] keyBytes = Session.KeyBytes("key", key.GetValue(session));
+            string? text = value.GetValue(session);
+            byte[] bytes = (text, file.GetValue(session)) switch
             {
                 (null, { } path) => await InputFile.ReadAsync("the value", "--file", path, cancellationToken),
                 ("-", null) => await InputFile.ReadAsync("the value", session.Io.Input, cancellationToken),
@@ -53,9 +46,9 @@ internal static class PutCommand
             var putOptions = new PutOptions
             {
                 Condition = condition,
-                WithPrevious = session.Parsed.GetValue(prev),
+                WithPrevious = prev.GetValue(session),
                 Ttl = ttl.GetValue(session),
-                IdempotencyKey = session.Parsed.GetValue(once),
+                IdempotencyKey = once.GetValue(session),
                 Lease = session.Parsed.GetValue(lease) is { } id ? LeaseCommand.CheckId("--lease", id) : null,
             };
             if (putOptions is { Ttl: not null, Lease: not null })

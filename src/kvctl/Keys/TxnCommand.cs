@@ -15,13 +15,13 @@ internal static class TxnCommand
 
     public static Command Create()
     {
-        var file = new Argument<string>("FILE") { Description = "A file with the transaction as JSON. - reads it from standard input." };
+        var file = new TextArgument("FILE", "A file with the transaction as JSON. - reads it from standard input.");
         var command = new Command("txn", "Reads and writes several keys in one transaction. It compares keys, then executes the success or the failure "
             + "operations, all in one revision. Prints the response as JSON. Exit code 3 means that a comparison failed.\n\nA transaction looks like "
             + "this:\n\n" + Example) { file };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string path = session.Parsed.GetValue(file)!;
+            string path = file.GetValue(session);
             byte[] transaction = path == "-" ? await InputFile.ReadAsync("the transaction", session.Io.Input, cancellationToken)
                 : await InputFile.ReadAsync("the transaction", "FILE", path, cancellationToken);
             CheckJson(path, transaction);

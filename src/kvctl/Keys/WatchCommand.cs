@@ -9,8 +9,8 @@ internal static class WatchCommand
 {
     public static Command Create()
     {
-        var key = new Argument<string?>("KEY") { Description = "The key.", Arity = ArgumentArity.ZeroOrOne };
-        var prefix = new Option<string?>("--prefix") { Description = "Watch all keys that begin with this instead; \"\" is every key.", HelpName = "P" };
+        var key = new OptionalArgument("KEY", "The key.");
+        var prefix = new TextOption("--prefix", "P", "Watch all keys that begin with this instead; \"\" is every key.");
         var from = new MomentOption(
             "--from-revision", "Begin with the changes of this revision, or with those after this age (10m) or time. Default: the next ones.", "--at");
         var command = new Command(
@@ -22,7 +22,7 @@ internal static class WatchCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            (string? name, string? common) = (session.Parsed.GetValue(key), session.Parsed.GetValue(prefix));
+            (string? name, string? common) = (key.GetValue(session), prefix.GetValue(session));
             WatchOptions wanted = new()
             {
                 FromRevision = from.GetValue(session) switch

@@ -25,15 +25,15 @@ internal static class LeaseCommand
 
     private static Command CreateGrant()
     {
-        var ttl = new Argument<string>("TTL") { Description = "The time to live after each renewal, such as 30s; at least 1s." };
+        var ttl = new TextArgument("TTL", "The time to live after each renewal, such as 30s; at least 1s.");
         var id = new Option<long?>("--id") { Description = "The lease's id. Default: the cluster chooses one.", HelpName = "ID" };
         var command = new Command("grant", "Creates a lease, and prints its id.") { ttl, id };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            TimeSpan lifetime = Durations.Parse("TTL", session.Parsed.GetValue(ttl)!, Durations.MaxTtlHours);
+            TimeSpan lifetime = Durations.Parse("TTL", ttl.GetValue(session), Durations.MaxTtlHours);
             long? wanted = session.Parsed.GetValue(id) is { } given ? CheckId("--id", given) : null;
             LeaseStatus lease = await session.Client.Leases.GrantAsync(lifetime, wanted, cancellationToken);
-            session.Print(session.IsJson ? ToJson(lease) : Text(lease.Id) + "\n");
+            session.Print(session.IsJson ? ToJson(lease) : $"{lease.Id}\n");
             return ExitCode.Ok;
         });
         return command;
@@ -42,7 +42,7 @@ internal static class LeaseCommand
     private static Command CreateKeepAlive()
     {
         Argument<long> id = IdArgument();
-        var once = new Option<bool>("--once") { Description = "Renew it once." };
+        var once = new FlagOption("--once", "Renew it once.");
         var command = new Command("keepalive", "Renews a lease until you press Ctrl-C, three times per time to live.") { id, once };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -54,8 +54,8 @@ internal static class LeaseCommand
                     return NotFound(session, lease);
                 }
 
-                session.Print(session.IsJson ? ToJson(renewed) : $"lease {Text(lease)} renewed, lives for {Seconds(renewed.Ttl)}\n");
-                if (session.Parsed.GetValue(once))
+                session.Print(session.IsJson ? ToJson(renewed) : $"lease {lease} renewed, lives for {Seconds(renewed.Ttl)}\n");
+                if (once.GetValue(session))
                 {
                     return ExitCode.Ok;
                 }
@@ -82,9 +82,8 @@ internal static class LeaseCommand
                 return NotFound(session, lease);
             }
 
-            session.Print(session.IsJson
-                ? Json.Line(new(deleted), LeaseJson.Default.RevokeOutput)
-                : $"lease {Text(lease)} ended, {Text(deleted)} {(deleted == 1 ? "key" : "keys")} deleted\n");
+            session.Print(new(deleted), LeaseJson.Default.RevokeOutput,
+                $"lease {lease} ended, {TextFormat.Count(deleted, "key")} deleted\n");
             return ExitCode.Ok;
         });
         return command;
@@ -107,7 +106,7 @@ internal static class LeaseCommand
             else
             {
                 TablePrinter.Print(session.Io, ["id", "ttl", "remaining"],
-                    leases.Select(lease => new[] { Text(lease.Id), Seconds(lease.Ttl), Seconds(lease.Remaining!.Value) }));
+                    leases.Select(lease => new[] { $"{lease.Id}", Seconds(lease.Ttl), Seconds(lease.Remaining!.Value) }));
             }
 
             return ExitCode.Ok;
@@ -136,17 +135,15 @@ internal static class LeaseCommand
 
     private static int NotFound(Session session, long id)
     {
-        session.Note($"there is no lease {Text(id)}; it may have ended");
+        session.Note($"there is no lease {id}; it may have ended");
         return ExitCode.NotFound;
     }
-
-    private static string Text(long number) => number.ToString();
 
     private static string Seconds(TimeSpan duration) => duration.TotalSeconds < 10 && duration.Milliseconds > 0
         ? $"{duration.TotalSeconds:0.0}s"
         : $"{Math.Floor(duration.TotalSeconds):0}s";
 
     private static string ToJson(LeaseStatus lease) => Json.Line(
-        new(Text(lease.Id), (long)lease.Ttl.TotalMilliseconds, (long?)lease.Remaining?.TotalMilliseconds, lease.Keys?.Select(key => (ReadOnlyMemory<byte>)key)),
+        new($"{lease.Id}", (long)lease.Ttl.TotalMilliseconds, (long?)lease.Remaining?.TotalMilliseconds, lease.Keys?.Select(key => (ReadOnlyMemory<byte>)key)),
         LeaseJson.Default.LeaseOutput);
 }

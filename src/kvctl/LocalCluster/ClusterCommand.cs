@@ -31,17 +31,14 @@ internal static class ClusterCommand
 
     public static Command Create(KvctlRunner kvctl)
     {
-        var size = new Argument<string?>("SIZE") { Description = "3 (the default) or 5. A cluster of three grows to five.", Arity = ArgumentArity.ZeroOrOne };
-        var tls = new Option<bool>("--tls") { Description = "Creates certificates for a new cluster, which then uses only TLS." };
-        var zones = new Option<string?>("--zones")
-        {
-            Description = "Gives the nodes of a new cluster these zones in turn, such as a,b,c. With a=10, the nodes of zone a get the leader priority 10.",
-            HelpName = "ZONE,…",
-        };
-        var node = new Argument<string?>("NODE") { Description = "A number (1), a name (n1), or leader (if it runs).", Arity = ArgumentArity.ZeroOrOne };
+        var size = new OptionalArgument("SIZE", "3 (the default) or 5. A cluster of three grows to five.");
+        var tls = new FlagOption("--tls", "Creates certificates for a new cluster, which then uses only TLS.");
+        var zones = new TextOption("--zones", "ZONE,…",
+            "Gives the nodes of a new cluster these zones in turn, such as a,b,c. With a=10, the nodes of zone a get the leader priority 10.");
+        var node = new OptionalArgument("NODE", "A number (1), a name (n1), or leader (if it runs).");
         var groups = new Argument<string[]>("GROUP") { Description = "Nodes, separated by commas, such as 1,2." };
-        var readReplica = new Option<bool>("--read-replica") { Description = "The node joins as a read replica, and never votes." };
-        var follow = new Option<bool>("-f") { Description = "Follows the log." };
+        var readReplica = new FlagOption("--read-replica", "The node joins as a read replica, and never votes.");
+        var follow = new FlagOption("-f", "Follows the log.");
 
         Command Verb(Command command, Func<ClusterManager, ParseResult, Task> run)
         {
@@ -99,7 +96,7 @@ internal static class ClusterCommand
             }
 
             // Otherwise a nested kvctl command would refuse a bad value only after this command has changed something.
-            if (context.Variable("KVCTL_TIMEOUT") is { } timeout)
+            if (context.Io.Variable("KVCTL_TIMEOUT") is { } timeout)
             {
                 Durations.Parse("KVCTL_TIMEOUT", timeout);
             }

@@ -16,7 +16,7 @@ internal sealed class ClusterContext
         (Io, _kvctl, Cancellation) = (io, kvctl, cancellationToken);
 
         // The wrappers in scripts/ set KVCTL_CHECKOUT.
-        string? checkout = Variable("KVCTL_CHECKOUT"), directory = Variable("DATA_DIR");
+        string? checkout = Io.Variable("KVCTL_CHECKOUT"), directory = Io.Variable("DATA_DIR");
         Cluster = new ClusterDirectory(Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory ?? Path.Combine(checkout ?? "", ".cluster"))));
         (KvctlName, CommandName) = checkout is null ? ("kvctl", "kvctl cluster") : ("scripts/kvctl", "scripts/cluster.sh");
         Invocation = directory is null ? CommandName : $"DATA_DIR={directory} {CommandName}";
@@ -39,12 +39,10 @@ internal sealed class ClusterContext
 
     public string BasePortHint => $"BASE_PORT={Cluster.BasePort + 200}";
 
-    public string? Variable(string name) => Io.Environment(name) is { Length: > 0 } value ? value : null;
-
     /// <summary>The arguments that give a kvctl command this timeout, unless the user has set one.</summary>
-    public string[] TimeoutOr(string byDefault) => Variable("KVCTL_TIMEOUT") is null ? ["--timeout", byDefault] : [];
+    public string[] TimeoutOr(string byDefault) => Io.Variable("KVCTL_TIMEOUT") is null ? ["--timeout", byDefault] : [];
 
-    public void Print(string line) => Io.Output.Write(Encoding.UTF8.GetBytes(line + "\n"));
+    public void Print(string line) => Io.Write(line + "\n");
 
     public void PrintError(string line) => Io.Error.WriteLine(line);
 
@@ -53,7 +51,7 @@ internal sealed class ClusterContext
         if (!TryLoad())
         {
             throw ClusterException.Usage($"There is no cluster in {Cluster.Root}"
-                + (Variable(NodeAddressVariable) is null ? $"; start one with: {Invocation} up" : ": set DATA_DIR to its cluster's directory."));
+                + (Io.Variable(NodeAddressVariable) is null ? $"; start one with: {Invocation} up" : ": set DATA_DIR to its cluster's directory."));
         }
     }
 
@@ -66,7 +64,7 @@ internal sealed class ClusterContext
             return false;
         }
 
-        if (Variable("BASE_PORT") is { } port && port != $"{Cluster.BasePort}")
+        if (Io.Variable("BASE_PORT") is { } port && port != $"{Cluster.BasePort}")
         {
             if (discardLeftover && Cluster.IsLeftover)
             {

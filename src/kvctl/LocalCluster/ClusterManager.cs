@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.LocalCluster;
@@ -160,7 +161,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
                 : $"There is no node '{word}': this cluster has n1 to n{_cluster.Size}.");
         }
 
-        if (context.Variable(ClusterContext.NodeAddressVariable) is { } address && !address.EndsWith($":{_cluster.ClientPort(node)}"))
+        if (context.Io.Variable(ClusterContext.NodeAddressVariable) is { } address && !address.EndsWith($":{_cluster.ClientPort(node)}"))
         {
             throw ClusterException.Usage($"{word} at {address} is not in {_cluster.Root}: set DATA_DIR to its cluster's directory.");
         }
@@ -231,7 +232,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
     public async Task LogsAsync(int node, bool follow)
     {
         await using FileStream log = File.Exists(_cluster.Log(node)) ? _cluster.OpenLog(node) : throw new ClusterException($"n{node} has no log yet.");
-        context.Io.Output.Write(Encoding.UTF8.GetBytes(ClusterDirectory.Tail(log, 200)));
+        context.Io.Write(ClusterDirectory.Tail(log, 200));
         while (follow)
         {
             await Task.Delay(NodeSupervisor.PollInterval, context.Cancellation);
@@ -281,8 +282,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
     /// <summary>Checks the settings of a new cluster. Writes nothing.</summary>
     private void Plan(int size)
     {
-        string text = context.Variable("BASE_PORT") ?? $"{ClusterDirectory.DefaultBasePort}";
-        if (text[0] == '0' || !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int port) || port > MaxBasePort)
+        string text = context.Io.Variable("BASE_PORT") ?? $"{ClusterDirectory.DefaultBasePort}";
+        if (text[0] == '0' || !Digits.TryParse(text, out int port) || port > MaxBasePort)
         {
             throw ClusterException.Usage($"BASE_PORT={text} is not a number from 1 to {MaxBasePort}.");
         }

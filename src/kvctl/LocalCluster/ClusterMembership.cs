@@ -95,13 +95,7 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
         await context.QueryAsync(["token", "delete", $"n{node}-joins"], TextWriter.Null);
         string token = await context.QueryAsync(["token", "create", $"n{node}-joins", "--role", "joins", "--ttl", "1h"])
             ?? throw new ClusterException($"n{node} got no token to join with; the reason is above.");
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        await using var writer = new StreamWriter(file, options);
+        await using var writer = new StreamWriter(LocalDisk.CreateSecret(file, FileMode.CreateNew));
         writer.Write(token);
     }
 

@@ -171,14 +171,14 @@ internal sealed class NodeSupervisor(ClusterContext context)
     private string[] FindServer()
     {
         string name = OperatingSystem.IsWindows() ? "raftstore.exe" : "raftstore";
-        string[] candidates = context.Variable("RAFTSTORE") is { } given ? [given] :
+        string[] candidates = context.Io.Variable("RAFTSTORE") is { } given ? [given] :
         [
             Path.Combine(AppContext.BaseDirectory, name), Path.Combine(AppContext.BaseDirectory, "..", "raftstore", "raftstore.dll"),
-            .. (context.Variable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
+            .. (context.Io.Variable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
                 .Select(directory => Path.Combine(directory, name)),
         ];
         string server = Path.GetFullPath(candidates.FirstOrDefault(File.Exists)
-            ?? throw ClusterException.Usage($"The server {context.Variable("RAFTSTORE") ?? name} was not found: set RAFTSTORE to its path."));
+            ?? throw ClusterException.Usage($"The server {context.Io.Variable("RAFTSTORE") ?? name} was not found: set RAFTSTORE to its path."));
         return server.EndsWith(".dll") ? ["dotnet", server] : [server];
     }
 

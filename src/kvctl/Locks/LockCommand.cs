@@ -20,7 +20,7 @@ internal static class LockCommand
 
     public static Command Create()
     {
-        var name = new Argument<string>("NAME") { Description = "The lock's name." };
+        var name = new TextArgument("NAME", "The lock's name.");
         var program = new Argument<string[]>("COMMAND") { Description = "Runs while the lock is held.", Arity = ArgumentArity.ZeroOrMore };
         (DurationOption ttl, DurationOption wait) = CreateOptions();
         var command = new Command(
@@ -34,7 +34,7 @@ internal static class LockCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            await using ILockHandle? held = await AcquireAsync(session, session.Parsed.GetValue(name)!, value: null, ttl, wait, cancellationToken);
+            await using ILockHandle? held = await AcquireAsync(session, name.GetValue(session), value: null, ttl, wait, cancellationToken);
             if (held is null)
             {
                 return NotHeld(session);
@@ -52,8 +52,8 @@ internal static class LockCommand
 
     public static Command CreateElect()
     {
-        var name = new Argument<string>("NAME") { Description = "The election's name. The winner's value is in the key with this name." };
-        var value = new Argument<string>("VALUE") { Description = "What others should see if this process wins, such as its address." };
+        var name = new TextArgument("NAME", "The election's name. The winner's value is in the key with this name.");
+        var value = new TextArgument("VALUE", "What others should see if this process wins, such as its address.");
         (DurationOption ttl, DurationOption wait) = CreateOptions();
         var command = new Command(
             "elect",
@@ -64,9 +64,9 @@ internal static class LockCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            string election = session.Parsed.GetValue(name)!;
+            string election = name.GetValue(session);
             byte[] key = Session.KeyBytes("key", election);
-            byte[] bytes = Session.Utf8Bytes("value", session.Parsed.GetValue(value)!);
+            byte[] bytes = Session.Utf8Bytes("value", value.GetValue(session));
             await using ILockHandle? held = await AcquireAsync(session, election, bytes, ttl, wait, cancellationToken);
             if (held is null)
             {
@@ -125,7 +125,7 @@ internal static class LockCommand
 
     private static async Task<int> HoldAsync(Session session, ILockHandle held, string text, CancellationToken cancellationToken)
     {
-        session.Print(session.IsJson ? Json.Line(new(held.Fence.Lock, held.Fence.Token), LockJson.Default.LockOutput) : text);
+        session.Print(new(held.Fence.Lock, held.Fence.Token), LockJson.Default.LockOutput, text);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, held.Lost);
         await Task.Delay(Timeout.Infinite, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return cancellationToken.IsCancellationRequested ? ExitCode.Ok : Lost(session);

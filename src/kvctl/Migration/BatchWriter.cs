@@ -8,9 +8,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="total">The number of changes in all transactions.</param>
 internal sealed class BatchWriter(Session session, long total)
 {
-    private const long ProgressPeriodMs = 2000;
-
-    private long _nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
+    private readonly ProgressTimer _progress = new();
 
     /// <summary>How many changes have been applied.</summary>
     public long Done { get; private set; }
@@ -56,10 +54,9 @@ internal sealed class BatchWriter(Session session, long total)
     public void Advance(int changes)
     {
         Done += changes;
-        if (Done < total && Environment.TickCount64 >= _nextProgressMs)
+        if (Done < total && _progress.TryPass())
         {
             session.Note($"applied {Progress} so far");
-            _nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
         }
     }
 }

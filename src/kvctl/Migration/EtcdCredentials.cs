@@ -31,9 +31,7 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     public static ulong ParseClusterId(string? text) => ulong.TryParse(text, NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id) ? id : 0;
 
     /// <summary>The credentials from <c>kvctl</c>'s own options.</summary>
-    public static EtcdCredentials Of(Session session) => session.Authorization is { Scheme: "Basic", Parameter: { } user }
-        ? new EtcdCredentials(session.Tls, Encoding.UTF8.GetString(Convert.FromBase64String(user)))
-        : new EtcdCredentials(session.Tls, User: null) { Token = session.Authorization?.Parameter };
+    public static EtcdCredentials Of(Session session) => new(session.Tls, session.Login) { Token = session.Token };
 
     /// <summary>Reads the variables that <c>etcdctl</c> uses.</summary>
     /// <exception cref="UsageException">A file cannot be used, or a user has no password.</exception>

@@ -16,8 +16,6 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     /// <summary>How many groups of directories are copied at the same time.</summary>
     private const int Parallelism = 16;
 
-    private const long ProgressPeriodMs = 2000;
-
     /// <summary>How many times to recheck keys that differ. A key can differ temporarily, while its latest change is still being copied.</summary>
     private const int MaxComparisons = 10;
 
@@ -31,7 +29,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
 
     private static readonly TimeSpan ComparisonDelay = TimeSpan.FromMilliseconds(300);
 
-    private long _shownAtMs = Environment.TickCount64;
+    private readonly ProgressTimer _progress = new();
     private long _copied;
 
     /// <summary>How many keys were copied.</summary>
@@ -249,10 +247,9 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
 
     private void Show(string progress)
     {
-        if (Environment.TickCount64 - _shownAtMs >= ProgressPeriodMs)
+        if (_progress.TryPass())
         {
             session.Note(progress);
-            _shownAtMs = Environment.TickCount64;
         }
     }
 }

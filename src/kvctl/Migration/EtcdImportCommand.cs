@@ -137,9 +137,8 @@ internal static class EtcdImportCommand
             { Accounts.Problems.Count: > 0 } => "the keys of both stores are equal, but not their users and roles. See the warnings above",
             _ => "both stores are equal",
         };
-        session.Print(session.IsJson
-            ? Json.Line(result, MigrationJson.Default.EtcdImportOutput)
-            : $"{TextFormat.Count(result.Keys, "key")} copied, {TextFormat.Count(result.Changes, "change")} followed, "
+        session.Print(result, MigrationJson.Default.EtcdImportOutput,
+            $"{TextFormat.Count(result.Keys, "key")} copied, {TextFormat.Count(result.Changes, "change")} followed, "
                 + $"{TextFormat.Count(result.Leases, "lease")}; {verdict}\n");
         return different.Count == 0 && (isOnce || !result.StillWritten) && result.Accounts?.Outdated != true ? ExitCode.Ok : ExitCode.CheckFailed;
     }

@@ -16,14 +16,7 @@ internal readonly record struct EtcdKeyRange(ReadOnlyMemory<byte> Key, ReadOnlyM
             return new EtcdKeyRange(Unbounded, Unbounded);
         }
 
-        int last = Array.FindLastIndex(prefix, octet => octet < byte.MaxValue);
-        byte[] end = last < 0 ? Unbounded : prefix[..(last + 1)];
-        if (last >= 0)
-        {
-            end[last]++;
-        }
-
-        return new EtcdKeyRange(prefix, end);
+        return new EtcdKeyRange(prefix, Kv.KeyRange.Prefix(prefix).End ?? Unbounded);
     }
 
     /// <summary>The first possible key after a key.</summary>

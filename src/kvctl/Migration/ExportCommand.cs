@@ -9,16 +9,9 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary><c>kvctl export [PREFIX]</c>: keys and values as lines of JSON or as one nested document, for <c>import</c>.</summary>
 internal static class ExportCommand
 {
-    private const long ProgressPeriodMs = 2000;
-
     public static Command Create()
     {
-        var prefix = new Argument<string>("PREFIX")
-        {
-            Description = "Export the keys that begin with this. Default: all.",
-            Arity = ArgumentArity.ZeroOrOne,
-            DefaultValueFactory = _ => "",
-        };
+        var prefix = new OptionalArgument("PREFIX", "Export the keys that begin with this. Default: all.") { DefaultValueFactory = _ => "" };
         Option<string> format = FileFormat.CreateOption(
             "ndjson: a JSON object per line, for any keys. json: one nested document such as appsettings.json, without the prefix.",
             FileFormat.Ndjson, FileFormat.Json);
@@ -31,7 +24,7 @@ internal static class ExportCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             bool isNested = session.Parsed.GetValue(format) == FileFormat.Json;
-            byte[] common = session.PrefixBytes(session.Parsed.GetValue(prefix)!);
+            byte[] common = session.PrefixBytes(prefix.GetValue(session)!);
             if (isNested)
             {
                 common = FileFormat.AsFolder(session, common);
@@ -42,7 +35,7 @@ internal static class ExportCommand
             long keys = 0;
             long locks = 0;
             long leased = 0;
-            long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
+            ProgressTimer progress = new();
             IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(KeyRange.Prefix(common), options, cancellationToken);
             await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
@@ -55,7 +48,7 @@ internal static class ExportCommand
 
                 if (document is null)
                 {
-                    session.Io.Output.Write(Encoding.UTF8.GetBytes(Json.Line(PairOutput.Of(item), KeysJson.Default.PairOutput)));
+                    session.Io.Write(Json.Line(PairOutput.Of(item), KeysJson.Default.PairOutput));
                 }
                 else
                 {
@@ -64,10 +57,9 @@ internal static class ExportCommand
 
                 keys++;
                 leased += item.Lease == 0 ? 0 : 1;
-                if (Environment.TickCount64 >= nextProgressMs)
+                if (progress.TryPass())
                 {
                     session.Note($"exported {TextFormat.Count(keys, "key")} so far");
-                    nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
                 }
             }
 

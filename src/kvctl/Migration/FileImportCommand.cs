@@ -50,9 +50,8 @@ internal static class FileImportCommand
             return ExitCode.ConditionFailed;
         }
 
-        session.Print(session.IsJson
-            ? Json.Line(new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision), MigrationJson.Default.ImportOutput)
-            : $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n");
+        session.Print(new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision), MigrationJson.Default.ImportOutput,
+            $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n");
         return ExitCode.Ok;
     }
 

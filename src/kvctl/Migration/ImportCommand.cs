@@ -14,24 +14,21 @@ internal static class ImportCommand
 
     public static Command Create()
     {
-        var file = new Argument<string?>("FILE") { Description = "The file. - reads it from standard input.", Arity = ArgumentArity.ZeroOrOne };
+        var file = new OptionalArgument("FILE", "The file. - reads it from standard input.");
         Option<string> format = FileFormat.CreateOption(
             "ndjson: a JSON object per line, with \"key\", \"value\" and \"encoding\" (utf8 or base64), as kvctl export writes it. json: one nested document "
             + "such as appsettings.json. consul: the output of consul kv export.",
             FileFormat.Ndjson, FileFormat.Json, FileFormat.Consul);
-        Option<string> prefix = SharedOptions.Text("--prefix", "P", "",
+        TextOption prefix = SharedOptions.Text("--prefix", "P", "",
             "Put the file's keys under this prefix; a missing / is added. Keys of ndjson and consul files that already begin with it keep their names. "
             + "With --from-etcd: copy only the keys that begin with this.");
-        var dryRun = new Option<bool>("--dry-run") { Description = "Show the changes as a diff, and write nothing." };
-        var prune = new Option<bool>("--prune") { Description = "Delete the keys under --prefix that the file does not have. Keys with a lease stay." };
-        var etcd = new Option<string?>("--from-etcd")
-        {
-            Description = "Instead of a file, copy a running etcd with its leases, users and roles, and follow its changes until you press Ctrl-C. Uses "
-                + "ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.",
-            HelpName = "URL,…",
-        };
-        var once = new Option<bool>("--once") { Description = "Copy etcd and stop, instead of following it." };
-        var delete = new Option<bool>("--delete") { Description = "Delete keys that etcd does not have." };
+        var dryRun = new FlagOption("--dry-run", "Show the changes as a diff, and write nothing.");
+        var prune = new FlagOption("--prune", "Delete the keys under --prefix that the file does not have. Keys with a lease stay.");
+        var etcd = new TextOption("--from-etcd", "URL,…",
+            "Instead of a file, copy a running etcd with its leases, users and roles, and follow its changes until you press Ctrl-C. Uses "
+            + "ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.");
+        var once = new FlagOption("--once", "Copy etcd and stop, instead of following it.");
+        var delete = new FlagOption("--delete", "Delete keys that etcd does not have.");
         var command = new Command("import", Description) { file, format, prefix, dryRun, prune, etcd, once, delete };
         command.SetAction(isWrite: true, (session, cancellationToken) =>
         {

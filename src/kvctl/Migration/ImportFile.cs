@@ -10,8 +10,6 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="Prefix">A prefix of all keys: the one that the user gave, or else the folder that the keys have in common.</param>
 internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, byte[] Prefix)
 {
-    private const long ProgressPeriodMs = 2000;
-
     /// <summary>The range from the lowest key to the highest. This reads the file again, which must have a key.</summary>
     public KeyRange FindBounds()
     {
@@ -32,16 +30,15 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
         byte[] folder = FileFormat.AsFolder(session, options.Prefix);
         (long count, long inside, int longestKeyBytes) = (0, 0, 0);
         (ReadOnlyMemory<byte> common, ByteSequence outside) = (default, default);
-        long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
+        ProgressTimer progress = new();
         foreach (ByteSequence key in puts.Select(put => put.Key))
         {
             common = count++ == 0 ? key.Memory : common[..common.Span.CommonPrefixLength(key.Span)];
             (inside, outside) = key.Span.StartsWith(folder) ? (inside + 1, outside) : (inside, key);
             longestKeyBytes = Math.Max(longestKeyBytes, key.Length);
-            if (Environment.TickCount64 >= nextProgressMs)
+            if (progress.TryPass())
             {
                 session.Note($"checked {TextFormat.Count(count, "key")} so far");
-                nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
             }
         }
 

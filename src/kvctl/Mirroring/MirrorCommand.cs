@@ -3,7 +3,6 @@ using RaftStore.Etcd;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
-using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Mirroring;
 
@@ -18,12 +17,7 @@ internal sealed class MirrorCommand
 
     private readonly SourceOptions _source = new();
 
-    private readonly Option<string?> _prefix = new("--prefix")
-    {
-        Description = "The keys that begin with this; '' for all keys. Required.",
-        HelpName = "PREFIX",
-        Recursive = true,
-    };
+    private readonly TextOption _prefix = new("--prefix", "PREFIX", "The keys that begin with this; '' for all keys. Required.") { Recursive = true };
 
     private delegate Task<int> Handler(Session session, MirroredPrefix? source, MirrorDestination destination, CancellationToken cancellationToken);
 
@@ -32,27 +26,22 @@ internal sealed class MirrorCommand
     public static Command Create()
     {
         MirrorCommand mirror = new();
-        var split = new Option<bool>("--allow-split")
-        {
-            Description = "If the mirror must catch up by more than fits into one transaction (at most 16 MiB), mark the destination incomplete and copy "
-                + "again, instead of stopping.",
-        };
-        var metrics = new Option<string?>("--metrics-listen") { Description = "Serve the lag to Prometheus here, without TLS or login.", HelpName = "URL" };
+        var split = new FlagOption("--allow-split",
+            "If the mirror must catch up by more than fits into one transaction (at most 16 MiB), mark the destination incomplete and copy "
+            + "again, instead of stopping.");
+        var metrics = new TextOption("--metrics-listen", "URL", "Serve the lag to Prometheus here, without TLS or login.");
         var command = new Command(
             "mirror",
             "Keeps a copy of a prefix in another cluster. Follows it from the cluster in --from into the cluster in --endpoints or --context, until you stop "
             + "it. It keeps each transaction whole, resumes exactly after a crash, and prints its lag. Exits with 3 if it needs a decision, for example "
             + "because somebody else wrote to the copy.")
         { mirror._prefix, split, metrics, mirror.CreateStatus(), mirror.CreateVerify(), mirror.CreatePromote(), mirror.CreateReset() };
-        foreach (Option option in mirror._source.All)
-        {
-            command.Options.Add(option);
-        }
+        command.AddRecursive(mirror._source.All);
 
         return mirror.Handle(command, (session, source, destination, cancellationToken) =>
         {
-            MirrorOptions options = new($"{Guid.NewGuid():n}", session.Parsed.GetValue(split)) { Note = line => session.Note($"mirror: {line}") };
-            return RunAsync(session, new PrefixMirror(Require(source), destination, options), destination.Prefix, session.Parsed.GetValue(metrics),
+            MirrorOptions options = new($"{Guid.NewGuid():n}", split.GetValue(session)) { Note = line => session.Note($"mirror: {line}") };
+            return RunAsync(session, new PrefixMirror(Require(source), destination, options), destination.Prefix, metrics.GetValue(session),
                 cancellationToken);
         });
     }
@@ -152,20 +141,17 @@ internal sealed class MirrorCommand
         {
             MirrorComparison result = await MirrorCutover.CompareAsync(Require(source), destination, isIdle: false, cancellationToken);
             result.Examples.ForEach(session.Note);
-            session.Print(session.IsJson
-                ? Json.Line(new(result.Revision, result.Keys, result.Different), MirrorJson.Default.MirrorComparisonOutput)
-                : Invariant($"{TextFormat.Count(result.Keys, "key")} compared at the source's revision {result.Revision}; {result.Different} differ\n"));
+            session.Print(new(result.Revision, result.Keys, result.Different), MirrorJson.Default.MirrorComparisonOutput,
+                $"{TextFormat.Count(result.Keys, "key")} compared at the source's revision {result.Revision}; {result.Different} differ\n");
             return result.Different == 0 ? ExitCode.Ok : ExitCode.CheckFailed;
         });
 
     private Command CreatePromote()
     {
         var wait = new DurationOption("--wait", "With --from: how long to wait for the mirror to catch up.", "1m");
-        var force = new Option<bool>("--force") { Description = "Promote even if the copy is incomplete or empty." };
-        var keep = new Option<bool>("--keep-revision")
-        {
-            Description = "Do not raise the destination's revision, and keep its history. Clients must then forget the source's revisions and fencing tokens.",
-        };
+        var force = new FlagOption("--force", "Promote even if the copy is incomplete or empty.");
+        var keep = new FlagOption("--keep-revision",
+            "Do not raise the destination's revision, and keep its history. Clients must then forget the source's revisions and fencing tokens.");
         var command = new Command("promote", "Ends the mirror for good, so that clients can write to the copy. With --from, it first waits until the mirror "
             + "has caught up, compares all keys, and checks that the writers have stopped. Without --from, writes that were not mirrored are lost. Keys with "
             + "a lease begin to expire. The destination's revision is raised above the source's, and its whole history is compacted.")
@@ -186,7 +172,7 @@ internal sealed class MirrorCommand
                 }
             }
 
-            if (!checkpoint.IsPromoted && !session.Parsed.GetValue(force) && await FirstKeyAsync(destination, cancellationToken) is null)
+            if (!checkpoint.IsPromoted && !force.GetValue(session) && await FirstKeyAsync(destination, cancellationToken) is null)
             {
                 throw new MirrorException("nothing was promoted: the copy has no keys. Check --prefix and kvctl mirror status, or add --force");
             }
@@ -196,15 +182,15 @@ internal sealed class MirrorCommand
                 Protections protections = source is null ? checkpoint.SourceProtections : await ProtectionCheck.ReadAsync(source.Store, cancellationToken);
                 (await ProtectionCheck.WarningsAsync(protections, destination.Store, cancellationToken)).ForEach(session.Note);
                 bool isIncomplete = checkpoint.State is MirrorState.Reset or MirrorState.Copying;
-                checkpoint = await MirrorCutover.PromoteAsync(destination, session.Parsed.GetValue(force), fenced =>
+                checkpoint = await MirrorCutover.PromoteAsync(destination, force.GetValue(session), fenced =>
                 {
                     if (source is null)
                     {
                         session.Note(isIncomplete ? "the copy was incomplete, so any key may be missing or outdated"
-                            : Invariant($"the source's writes after {DateTimeOffset.FromUnixTimeMilliseconds(fenced.SyncedAtMs):u} may be missing"));
+                            : $"the source's writes after {DateTimeOffset.FromUnixTimeMilliseconds(fenced.SyncedAtMs):u} may be missing");
                     }
 
-                    return session.Parsed.GetValue(keep) ? Task.CompletedTask : RaiseRevisionAsync(session, fenced, cancellationToken);
+                    return keep.GetValue(session) ? Task.CompletedTask : RaiseRevisionAsync(session, fenced, cancellationToken);
                 }, session.Note, cancellationToken);
             }
 
@@ -257,7 +243,7 @@ internal sealed class MirrorCommand
     {
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            string text = session.Parsed.GetValue(_prefix) ?? throw new UsageException("give --prefix PREFIX, or --prefix '' for all keys");
+            string text = _prefix.GetValue(session) ?? throw new UsageException("give --prefix PREFIX, or --prefix '' for all keys");
             byte[] prefix = session.PrefixBytes(text);
             if (MirrorKeys.Contains(prefix))
             {

@@ -1,6 +1,5 @@
 using RaftStore.Etcd;
 using RaftStore.Kvctl.Terminal;
-using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Mirroring;
 
@@ -56,15 +55,15 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
     public string ToText()
     {
         string lag = LagRevisions is { } revisions
-            ? Invariant($"lag {TextFormat.Count(revisions, "revision")}, {LagSeconds:0.0} s")
-            : Invariant($"lag {LagSeconds:0.0} s; the source's revision is unknown, because the source is unreachable or the mirror is not working");
+            ? $"lag {TextFormat.Count(revisions, "revision")}, {LagSeconds:0.0} s"
+            : $"lag {LagSeconds:0.0} s; the source's revision is unknown, because the source is unreachable or the mirror is not working";
         return State switch
         {
-            "following" => Invariant($"following: consistent at the source's revision {Checkpoint.Revision}; {lag}"),
+            "following" => $"following: consistent at the source's revision {Checkpoint.Revision}; {lag}",
             "copying" => $"copying: incomplete{(Checkpoint.KeysLeft is { } left ? $", {TextFormat.Count(left, "key")} left" : "")}; {lag}",
             "diverged" => $"diverged: {Checkpoint.ForeignWrite}",
             "promoting" => "promoting: no mirror can write any more. If kvctl mirror promote was interrupted, run it again",
-            "promoted" => Invariant($"promoted at the source's revision {Checkpoint.Revision}"),
+            "promoted" => $"promoted at the source's revision {Checkpoint.Revision}",
             "reset" => "reset: the next mirror replaces the keys",
             _ => State,
         };
@@ -93,6 +92,6 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
             from gauge in gauges
             where gauge.Value is not null
             let name = "kvctl_mirror_" + gauge.Name
-            select Invariant($"# HELP {name} {gauge.Help}\n# TYPE {name} gauge\n{name}{{prefix=\"{label}\"}} {gauge.Value}\n"));
+            select $"# HELP {name} {gauge.Help}\n# TYPE {name} gauge\n{name}{{prefix=\"{label}\"}} {gauge.Value}\n");
     }
 }

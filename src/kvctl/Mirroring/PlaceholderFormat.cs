@@ -71,8 +71,8 @@ internal sealed class PlaceholderFormat(byte[] prefix)
     public long CounterpartOf(string? source, LeaseTimeToLiveResponse lease) => lease.Id ^ Hash($"{source} {OriginalTtlOf(lease)}");
 
     /// <summary>A positive lease id that depends only on the prefix and the text. It is far above the ids that a RaftStore cluster gives out.</summary>
-    public long Hash(FormattableString text) =>
-        HighBit | (BitConverter.ToInt64(SHA256.HashData([.. prefix, 0, .. Encoding.UTF8.GetBytes(FormattableString.Invariant(text))])) & (HighBit - 1));
+    public long Hash(string text) =>
+        HighBit | (BitConverter.ToInt64(SHA256.HashData([.. prefix, 0, .. Encoding.UTF8.GetBytes(text)])) & (HighBit - 1));
 
     private static int ExponentOf(long ttl) => Math.Max(0, BitOperations.Log2((ulong)ttl) + 1 - SignificantBits);
 }

@@ -14,15 +14,15 @@ internal sealed class SourceOptions
     /// one response.</summary>
     private const int MaxResponseBytes = 2 * Kv.HardLimits.MaxValueBytes;
 
-    private readonly Option<string?> _endpoints = Option("--from", "URL,…", "Client addresses of the source, separated by commas.");
-    private readonly Option<string?> _context = Option("--from-context", "NAME", "The source as a saved context, with its CA and its login.");
-    private readonly Option<string?> _caFile = Option("--from-cacert", "FILE", "The source's CA certificates. Default: those of --from-context, or --cacert.");
-    private readonly Option<string?> _certificate = Option("--from-cert", "FILE", "The client certificate for the source, in PEM.");
-    private readonly Option<string?> _key = Option("--from-key", "FILE", "The key of --from-cert.");
-    private readonly Option<string?> _user = Option("--from-user", "NAME", $"The user at the source. The password comes from {PasswordVariable}, or a prompt.");
-    private readonly Option<string?> _tokenFile = Option("--from-token-file", "FILE", "A file with a bearer token for the source. Default: the saved login.");
+    private readonly TextOption _endpoints = new("--from", "URL,…", "Client addresses of the source, separated by commas.");
+    private readonly TextOption _context = new("--from-context", "NAME", "The source as a saved context, with its CA and its login.");
+    private readonly TextOption _caFile = new("--from-cacert", "FILE", "The source's CA certificates. Default: those of --from-context, or --cacert.");
+    private readonly TextOption _certificate = new("--from-cert", "FILE", "The client certificate for the source, in PEM.");
+    private readonly TextOption _key = new("--from-key", "FILE", "The key of --from-cert.");
+    private readonly TextOption _user = new("--from-user", "NAME", $"The user at the source. The password comes from {PasswordVariable}, or a prompt.");
+    private readonly TextOption _tokenFile = new("--from-token-file", "FILE", "A file with a bearer token for the source. Default: the saved login.");
 
-    public IEnumerable<Option> All => [_endpoints, _context, _caFile, _certificate, _key, _user, _tokenFile];
+    public Option[] All => [_endpoints, _context, _caFile, _certificate, _key, _user, _tokenFile];
 
     /// <summary>Connects to the destination, which the global options name.</summary>
     public static EtcdClient ConnectDestination(Session session) =>
@@ -58,7 +58,4 @@ internal sealed class SourceOptions
         };
         return Connect(session, endpoints, credentials);
     }
-
-    private static Option<string?> Option(string name, string helpName, string description) =>
-        new(name) { Description = description, HelpName = helpName, Recursive = true };
 }

@@ -4,29 +4,21 @@ using RaftStore.Contracts;
 namespace RaftStore.Kvctl.Sessions;
 
 /// <summary>The status of one cluster, gathered from every endpoint and every member.</summary>
-internal sealed class ClusterView
+internal sealed class ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> foreignNodes)
 {
     private static readonly TimeSpan MaxFirstTimeout = TimeSpan.FromSeconds(8);
 
-    private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> foreignNodes)
-    {
-        ClusterId = clusterId;
-        Cluster = cluster;
-        Rows = rows;
-        ForeignNodes = foreignNodes;
-    }
-
     /// <summary>The id of the cluster that is shown; null if no node knows one.</summary>
-    public string? ClusterId { get; }
+    public string? ClusterId => clusterId;
 
     /// <summary>The members, from the leader if possible; null if no node returned them.</summary>
-    public ClusterStatus? Cluster { get; }
+    public ClusterStatus? Cluster => cluster;
 
     /// <summary>The members, sorted by name, followed by the endpoints that belong to no member.</summary>
-    public IReadOnlyList<MemberRow> Rows { get; }
+    public IReadOnlyList<MemberRow> Rows => rows;
 
     /// <summary>The endpoints at which a node of another cluster responds.</summary>
-    public IReadOnlyList<ForeignNode> ForeignNodes { get; }
+    public IReadOnlyList<ForeignNode> ForeignNodes => foreignNodes;
 
     public bool HasReachableNode => Rows.Any(row => row.Status is not null);
 
@@ -199,10 +191,7 @@ internal sealed class ClusterView
             }
         }
 
-        rows.Sort((a, b) => (a.Name is null).CompareTo(b.Name is null) is var nameless and not 0
-            ? nameless
-            : string.CompareOrdinal(a.Name ?? a.Address, b.Name ?? b.Address));
-        return rows;
+        return [.. rows.OrderBy(row => row.Name is null).ThenBy(row => row.Name ?? row.Address, StringComparer.Ordinal)];
     }
 
     private static Uri? AddressOf(ClusterMember member) =>

@@ -13,8 +13,6 @@ internal sealed record SavedContext(string Endpoints, string? ClusterId, string?
 /// <summary>The saved contexts of a user: one JSON file that only the user can read. Fields written by newer kvctl versions are preserved.</summary>
 internal sealed class ContextFile
 {
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-
     private static readonly JsonWriterOptions Layout = new() { Indented = true };
 
     private readonly string? _path;
@@ -138,7 +136,7 @@ internal sealed class ContextFile
             }
             else
             {
-                Directory.CreateDirectory(directory, OwnerOnly | UnixFileMode.UserExecute);
+                Directory.CreateDirectory(directory, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
             }
 
             IFileSystem files = LocalDisk.Open();
@@ -146,13 +144,7 @@ internal sealed class ContextFile
             // The file may be a symbolic link, for example into a dotfiles directory.
             path = FileSystems.FollowLinks(path);
             string temporary = $"{path}.{Environment.ProcessId}.tmp";
-            var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
-            if (!OperatingSystem.IsWindows())
-            {
-                options.UnixCreateMode = OwnerOnly;
-            }
-
-            using (var file = new FileStream(temporary, options))
+            using (FileStream file = LocalDisk.CreateSecret(temporary))
             using (var json = new Utf8JsonWriter(file, Layout))
             {
                 _root.WriteTo(json);

@@ -9,41 +9,26 @@ internal sealed class Credentials
     private const string PasswordVariable = "KVCTL_PASSWORD";
     private const string TokenVariable = "KVCTL_TOKEN";
 
-    private readonly Option<string?> _user = new("--user")
-    {
-        Description = "Your user name. The password comes from KVCTL_PASSWORD, or from a prompt. See also kvctl login.",
-        HelpName = "NAME",
-        Recursive = true,
-    };
+    private readonly TextOption _user = new("--user", "NAME",
+        "Your user name. The password comes from KVCTL_PASSWORD, or from a prompt. See also kvctl login.");
 
-    private readonly Option<string?> _tokenFile = new("--token-file")
-    {
-        Description = "A file with a bearer token. Default: KVCTL_TOKEN, else the saved login unless --cert is given.",
-        HelpName = "FILE",
-        Recursive = true,
-    };
+    private readonly TextOption _tokenFile = new("--token-file", "FILE",
+        "A file with a bearer token. Default: KVCTL_TOKEN, else the saved login unless --cert is given.");
 
-    public void AddTo(RootCommand root)
-    {
-        root.Options.Add(_user);
-        root.Options.Add(_tokenFile);
-    }
-
-    /// <summary>The name in <c>--user</c>, or null.</summary>
-    public string? User(ParseResult parsed) => parsed.GetValue(_user);
+    public void AddTo(RootCommand root) => root.AddRecursive(_user, _tokenFile);
 
     /// <summary>The <c>Authorization</c> header; null to send none.</summary>
     /// <param name="hasCertificate">Whether there is a client certificate. A certificate takes precedence over a saved login.</param>
     public AuthenticationHeaderValue? Read(ParseResult parsed, CommandIo io, IReadOnlyList<Uri> endpoints, bool hasCertificate)
     {
-        if (User(parsed) is { } user)
+        if (parsed.GetValue(_user) is { } user)
         {
             string pair = $"{user}:{Password(io, $"Password of {user}: ")}";
             return new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(pair)));
         }
 
         string? token = parsed.GetValue(_tokenFile) is { } path ? ReadToken("--token-file", path)
-            : io.Environment(TokenVariable) is { Length: > 0 } given ? given.Trim()
+            : io.Variable(TokenVariable) is { } given ? given.Trim()
             : hasCertificate ? null : ContextFile.Read(io).TokenFor(endpoints);
         return token is null ? null : new AuthenticationHeaderValue("Bearer", token);
     }
@@ -52,7 +37,7 @@ internal sealed class Credentials
     /// <exception cref="UsageException">The password variable is not set, and there is no terminal to prompt on.</exception>
     public static string Password(CommandIo io, string prompt, string variable = PasswordVariable)
     {
-        if (io.Environment(variable) is { Length: > 0 } given)
+        if (io.Variable(variable) is { } given)
         {
             return given;
         }

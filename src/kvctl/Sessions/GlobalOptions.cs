@@ -12,71 +12,34 @@ internal sealed class GlobalOptions
 
     private const int ClusterIdLength = 16;
 
-    private readonly Option<string?> _endpoints = new("--endpoints")
-    {
-        Description = "Client addresses of one or more nodes, separated by commas. Default: KVCTL_ENDPOINTS, else the current "
-            + "context, else 127.0.0.1 at ports 7401, 7402, 7403 and 7400.",
-        HelpName = "URL,…",
-        Recursive = true,
-    };
+    private readonly TextOption _endpoints = new("--endpoints", "URL,…",
+        "Client addresses of one or more nodes, separated by commas. Default: KVCTL_ENDPOINTS, else the current "
+        + "context, else 127.0.0.1 at ports 7401, 7402, 7403 and 7400.");
 
-    private readonly Option<string?> _context = new("--context")
-    {
-        Description = "A cluster saved with kvctl context add. Default: the current context.",
-        HelpName = "NAME",
-        Recursive = true,
-    };
+    private readonly TextOption _context = new("--context", "NAME", "A cluster saved with kvctl context add. Default: the current context.");
 
-    private readonly Option<string?> _clusterId = new("--cluster-id")
-    {
-        Description = "Refuse to talk to any cluster but this one; kvctl status shows the id. Default: KVCTL_CLUSTER_ID, else the id of the "
-            + "saved context.",
-        HelpName = "ID",
-        Recursive = true,
-    };
+    private readonly TextOption _clusterId = new("--cluster-id", "ID",
+        "Refuse to talk to any cluster but this one; kvctl status shows the id. Default: KVCTL_CLUSTER_ID, else the id of the saved context.");
 
-    private readonly Option<string?> _timeout = new("--timeout")
-    {
-        Description = "How long one request may take, retries included, such as 500ms or 1m. Raise it if the nodes are slow or far away. "
-            + "Default: KVCTL_TIMEOUT, else 10s.",
-        HelpName = "DURATION",
-        Recursive = true,
-    };
+    private readonly TextOption _timeout = new("--timeout", "DURATION",
+        "How long one request may take, retries included, such as 500ms or 1m. Raise it if the nodes are slow or far away. "
+        + "Default: KVCTL_TIMEOUT, else 10s.");
 
-    private readonly Option<string> _output = new("--output", "-o")
-    {
-        Description = "text, or json for scripts.",
-        HelpName = "text|json",
-        Recursive = true,
-        DefaultValueFactory = _ => "text",
-    };
+    private readonly TextOption _output = new("--output", "text|json", "text, or json for scripts.", "-o") { DefaultValueFactory = _ => "text" };
 
-    private readonly Option<string> _consistency = new("--consistency")
-    {
-        Description = "linearizable: sees every earlier write. stale: reads one node's state, even without a quorum.",
-        HelpName = "linearizable|stale",
-        Recursive = true,
-        DefaultValueFactory = _ => "linearizable",
-    };
+    private readonly TextOption _consistency = SharedOptions.Text("--consistency", "linearizable|stale", "linearizable",
+        "linearizable: sees every earlier write. stale: reads one node's state, even without a quorum.");
 
-    private readonly Option<string?> _caFile = File("--cacert", "For https:// endpoints: the CA certificates to trust, in PEM. Default: KVCTL_CACERT, else "
+    private readonly TextOption _caFile = new("--cacert", "FILE", "For https:// endpoints: the CA certificates to trust, in PEM. Default: KVCTL_CACERT, else "
         + "those of the saved context or the system.");
-    private readonly Option<string?> _certificate = File("--cert", "The client certificate, in PEM. Default: KVCTL_CERT.");
-    private readonly Option<string?> _key = File("--key", "The key of --cert. Default: KVCTL_KEY.");
+    private readonly TextOption _certificate = new("--cert", "FILE", "The client certificate, in PEM. Default: KVCTL_CERT.");
+    private readonly TextOption _key = new("--key", "FILE", "The key of --cert. Default: KVCTL_KEY.");
 
     public Credentials Credentials { get; } = new();
 
     public void AddTo(RootCommand root)
     {
-        root.Options.Add(_endpoints);
-        root.Options.Add(_context);
-        root.Options.Add(_clusterId);
-        root.Options.Add(_timeout);
-        root.Options.Add(_output);
-        root.Options.Add(_consistency);
-        root.Options.Add(_caFile);
-        root.Options.Add(_certificate);
-        root.Options.Add(_key);
+        root.AddRecursive(_endpoints, _context, _clusterId, _timeout, _output, _consistency, _caFile, _certificate, _key);
         Credentials.AddTo(root);
     }
 
@@ -97,7 +60,7 @@ internal sealed class GlobalOptions
     };
 
     public TimeSpan Timeout(ParseResult parsed, CommandIo io) => parsed.GetValue(_timeout) is { } given ? Durations.Parse("--timeout", given)
-        : Durations.Parse("KVCTL_TIMEOUT", io.Environment("KVCTL_TIMEOUT") is { Length: > 0 } text ? text : "10s");
+        : Durations.Parse("KVCTL_TIMEOUT", io.Variable("KVCTL_TIMEOUT") ?? "10s");
 
     /// <summary>The TLS options; null for the system's defaults.</summary>
     /// <param name="saved">The CA file of the context in use.</param>
@@ -129,10 +92,8 @@ internal sealed class GlobalOptions
             : new TargetCluster(ParseEndpoints("", DefaultEndpoints), IsExplicit: false, ClusterId(parsed, io));
     }
 
-    private static Option<string?> File(string name, string description) => new(name) { Description = description, HelpName = "FILE", Recursive = true };
-
-    private static string? Path(ParseResult parsed, CommandIo io, Option<string?> option, string variable) =>
-        parsed.GetValue(option) ?? (io.Environment(variable) is { Length: > 0 } path ? path : null);
+    private static string? Path(ParseResult parsed, CommandIo io, TextOption option, string variable) =>
+        parsed.GetValue(option) ?? io.Variable(variable);
 
     private string? ClusterId(ParseResult parsed, CommandIo io)
     {

@@ -75,6 +75,16 @@ internal static class CommandExtensions
             }
         });
 
+    /// <summary>Adds options that also apply to all subcommands.</summary>
+    public static void AddRecursive(this Command command, params Option[] options)
+    {
+        foreach (Option option in options)
+        {
+            option.Recursive = true;
+            command.Add(option);
+        }
+    }
+
     /// <summary>The words that invoke a command, such as <c>kvctl snapshot save</c>.</summary>
     public static string FullName(this Command command) =>
         command.Parents.OfType<Command>().FirstOrDefault() is { } parent ? $"{parent.FullName()} {command.Name}" : "kvctl";

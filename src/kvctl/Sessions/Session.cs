@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net.Http.Headers;
 using System.Net.Security;
+using System.Text.Json.Serialization.Metadata;
 using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Terminal;
@@ -63,6 +64,12 @@ internal sealed class Session : IDisposable
     /// <summary>The <c>Authorization</c> header; null without credentials.</summary>
     public AuthenticationHeaderValue? Authorization => _authorization.Value;
 
+    /// <summary><c>NAME:PASSWORD</c>; null without <c>--user</c>.</summary>
+    public string? Login => Authorization is { Scheme: "Basic", Parameter: { } pair } ? Encoding.UTF8.GetString(Convert.FromBase64String(pair)) : null;
+
+    /// <summary>The bearer token; null if there is none.</summary>
+    public string? Token => Login is null ? Authorization?.Parameter : null;
+
     /// <summary>The id of the cluster that the user named; null for any.</summary>
     public string? ClusterId { get; }
 
@@ -78,7 +85,7 @@ internal sealed class Session : IDisposable
     {
         options.EndpointsAreGuesses = !HasExplicitEndpoints;
         options.ClusterId = ClusterId;
-        options.Fence = Io.Environment(FenceVariable) is { Length: > 0 } fence
+        options.Fence = Io.Variable(FenceVariable) is { } fence
             ? Fence.Parse(fence) ?? throw new UsageException($"{FenceVariable} must be NAME=TOKEN, not '{fence}'") : null;
     });
 
@@ -105,8 +112,7 @@ internal sealed class Session : IDisposable
     /// <exception cref="UsageException">The credentials are malformed.</exception>
     public RaftStoreClient Connect(Action<RaftStoreClientOptions> configure)
     {
-        string[]? login = Authorization is { Scheme: "Basic", Parameter: { } pair }
-            ? Encoding.UTF8.GetString(Convert.FromBase64String(pair)).Split(':', 2) : null;
+        string[]? login = Login?.Split(':', 2);
         RaftStoreClientOptions options = new()
         {
             Endpoints = [.. Endpoints],
@@ -122,7 +128,7 @@ internal sealed class Session : IDisposable
             Tls = Tls,
             User = login?[0],
             Password = login?[1],
-            Token = login is null ? Authorization?.Parameter : null,
+            Token = Token,
         };
         configure(options);
         try
@@ -170,7 +176,10 @@ internal sealed class Session : IDisposable
         : Encoding.UTF8.GetBytes(text);
 
     /// <summary>Writes text or JSON to standard output. Escapes control characters in text.</summary>
-    public void Print(string text) => Io.Output.Write(Encoding.UTF8.GetBytes(IsJson ? text : TerminalEscaper.Terminal(text)));
+    public void Print(string text) => Io.Write(IsJson ? text : TerminalEscaper.Terminal(text));
+
+    /// <summary>Writes a result to standard output: as a line of JSON with <c>-o json</c>, and otherwise as <paramref name="text"/>.</summary>
+    public void Print<T>(T result, JsonTypeInfo<T> type, string text) => Print(IsJson ? Json.Line(result, type) : text);
 
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
     public void Note(string line) => Io.Note(line);

@@ -13,6 +13,6 @@ internal static class SharedOptions
         new("--ttl", description) { HelpName = helpName, MaxHours = Durations.MaxTtlHours };
 
     /// <summary>A text option that has a default.</summary>
-    public static Option<string> Text(string name, string helpName, string defaultValue, string description) =>
-        new(name) { Description = description, HelpName = helpName, DefaultValueFactory = _ => defaultValue };
+    public static TextOption Text(string name, string helpName, string defaultValue, string description) =>
+        new(name, helpName, description) { DefaultValueFactory = _ => defaultValue };
 }

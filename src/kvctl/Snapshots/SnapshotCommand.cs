@@ -24,24 +24,9 @@ internal static class SnapshotCommand
     /// <returns>A function that reads the restore options from a parsed command line.</returns>
     public static Func<ParseResult, RestoreTarget> AddRestoreOptions(Command command)
     {
-        var data = new Option<string>("--data")
-        {
-            Description = "The data directory to create. It must be empty or not exist.",
-            HelpName = "DIR",
-            Required = true
-        };
-        var name = new Option<string>("--name")
-        {
-            Description = "The name of the new cluster's only member.",
-            HelpName = "NAME",
-            DefaultValueFactory = _ => DefaultName
-        };
-        var peer = new Option<string>("--peer")
-        {
-            Description = "The address that later members will dial.",
-            HelpName = "HOST:PORT",
-            DefaultValueFactory = _ => DefaultPeer
-        };
+        var data = new TextOption("--data", "DIR", "The data directory to create. It must be empty or not exist.") { Required = true };
+        TextOption name = SharedOptions.Text("--name", "NAME", DefaultName, "The name of the new cluster's only member.");
+        TextOption peer = SharedOptions.Text("--peer", "HOST:PORT", DefaultPeer, "The address that later members will dial.");
         var bump = new Option<long?>("--bump-revision") { Description = Node.Recovery.RestoredCluster.BumpHelp, HelpName = "N" };
         Array.ForEach<Option>([data, name, peer, bump], command.Add);
         return parsed => new RestoreTarget(parsed.GetValue(data)!, parsed.GetValue(name)!, parsed.GetValue(peer)!, parsed.GetValue(bump));
@@ -49,46 +34,42 @@ internal static class SnapshotCommand
 
     private static Command CreateSave()
     {
-        Argument<string> file = File("The file to write. An older one is replaced only after the new one is complete and verified.");
+        var file = new TextArgument("FILE", "The file to write. An older one is replaced only after the new one is complete and verified.");
         var command = new Command("save", "Saves the whole store, as of one revision. --timeout limits how long a node may be silent.") { file };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
-            SnapshotSaveCommand.RunAsync(session, session.Parsed.GetValue(file)!, cancellationToken));
+            SnapshotSaveCommand.RunAsync(session, file.GetValue(session), cancellationToken));
         return command;
     }
 
     private static Command CreateInspect()
     {
-        Argument<string> file = File(Kinds);
+        var file = new TextArgument("FILE", Kinds);
         var command = new Command("inspect",
             "Checks every byte of a snapshot and shows what it holds. Exits with 6 if it is damaged, and says where.") { file };
-        Option<bool> skipsHash = AddSkipHashCheck(command);
+        FlagOption skipsHash = AddSkipHashCheck(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
-            Task.FromResult(SnapshotFiles.Inspect(session, session.Parsed.GetValue(file)!, session.Parsed.GetValue(skipsHash), cancellationToken)));
+            Task.FromResult(SnapshotFiles.Inspect(session, file.GetValue(session), skipsHash.GetValue(session), cancellationToken)));
         return command;
     }
 
     private static Command CreateRestore()
     {
-        Argument<string> file = File(Kinds);
+        var file = new TextArgument("FILE", Kinds);
         var command = new Command("restore",
             "Creates a new cluster from a snapshot. It has one member and a new id. No running node is needed. Then start it: raftstore --name NAME "
             + "--data DIR") { file };
         Func<ParseResult, RestoreTarget> target = AddRestoreOptions(command);
-        Option<bool> skipsHash = AddSkipHashCheck(command);
+        FlagOption skipsHash = AddSkipHashCheck(command);
         command.SetAction(isWrite: false, (session, cancellationToken) => Task.FromResult(
-            SnapshotFiles.Restore(session, session.Parsed.GetValue(file)!, session.Parsed.GetValue(skipsHash), target(session.Parsed), cancellationToken)));
+            SnapshotFiles.Restore(session, file.GetValue(session), skipsHash.GetValue(session), target(session.Parsed), cancellationToken)));
         return command;
     }
 
-    private static Option<bool> AddSkipHashCheck(Command command)
+    private static FlagOption AddSkipHashCheck(Command command)
     {
-        var option = new Option<bool>("--skip-hash-check")
-        {
-            Description = "Accept a file of etcd whose SHA-256 is missing or wrong, such as a copy of member/snap/db. Damage may then go unnoticed.",
-        };
+        var option = new FlagOption("--skip-hash-check",
+            "Accept a file of etcd whose SHA-256 is missing or wrong, such as a copy of member/snap/db. Damage may then go unnoticed.");
         command.Add(option);
         return option;
     }
-
-    private static Argument<string> File(string description) => new("FILE") { Description = description };
 }

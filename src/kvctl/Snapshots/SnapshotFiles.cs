@@ -117,15 +117,15 @@ internal static class SnapshotFiles
     /// <summary>Reports the bytes of all passes over a file, once a second.</summary>
     private static Action<int> Progress(Session session, CancellationToken cancellationToken)
     {
-        (long readBytes, long nextMs) = (0, Environment.TickCount64 + 1000);
+        long readBytes = 0;
+        ProgressTimer progress = new(periodMs: 1000);
         return bytes =>
         {
             cancellationToken.ThrowIfCancellationRequested();
             readBytes += bytes;
-            if (!session.IsJson && Environment.TickCount64 >= nextMs)
+            if (!session.IsJson && progress.TryPass())
             {
                 session.Note($"checking and reading the snapshot: {readBytes >> 20} MiB so far");
-                nextMs = Environment.TickCount64 + 1000;
             }
         };
     }
@@ -171,7 +171,7 @@ internal static class SnapshotFiles
         }
 
         int colon = target.Peer.LastIndexOf(':');
-        if (colon < 1 || !ushort.TryParse(target.Peer.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out ushort port) || port == 0
+        if (colon < 1 || !Digits.TryParse(target.Peer.AsSpan(colon + 1), out ushort port) || port == 0
             || target.Peer.Contains('/'))
         {
             throw new UsageException($"--peer '{target.Peer}' is not HOST:PORT");
@@ -185,8 +185,7 @@ internal static class SnapshotFiles
 
     private static string Text(BackupFile backup)
     {
-        var text = new StringBuilder();
-        text.Append($"""
+        var text = new StringBuilder($"""
             cluster             {backup.Cluster}
             last entry          {backup.Metadata.LastIncluded.Index} of term {backup.Metadata.LastIncluded.Term}
             revision            {backup.Facts.Revision}

@@ -109,10 +109,9 @@ internal static class SnapshotSaveCommand
     /// <summary>Prints progress, and syncs the file as it grows. Syncing the whole file at the end would stall any node that uses the same disk.</summary>
     private sealed class DownloadProgress(Session session, IFile written) : IProgress<long>
     {
-        private const int PeriodMs = 1000;
         private const int MaxUnsyncedBytes = 2 << 20;
 
-        private long _nextProgressMs = Environment.TickCount64 + PeriodMs;
+        private readonly ProgressTimer _progress = new(periodMs: 1000);
         private long _syncedBytes;
 
         public void Report(long value)
@@ -123,10 +122,9 @@ internal static class SnapshotSaveCommand
                 _syncedBytes = value;
             }
 
-            if (!session.IsJson && Environment.TickCount64 >= _nextProgressMs)
+            if (!session.IsJson && _progress.TryPass())
             {
                 session.Note($"received {value >> 20} MiB so far");
-                _nextProgressMs = Environment.TickCount64 + PeriodMs;
             }
         }
     }

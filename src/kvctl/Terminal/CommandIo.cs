@@ -29,6 +29,15 @@ internal sealed record CommandIo
     /// <summary>Reads an environment variable.</summary>
     public Func<string, string?> Environment { get; init; } = _ => null;
 
+    /// <summary>The width at which to wrap standard output. Only a terminal has a limit.</summary>
+    public int WrapWidth => IsOutputTerminal ? TerminalWidth() : int.MaxValue;
+
+    /// <summary>The value of an environment variable; null if it is unset or empty.</summary>
+    public string? Variable(string name) => Environment(name) is { Length: > 0 } value ? value : null;
+
+    /// <summary>Writes text to standard output as UTF-8, without escaping it.</summary>
+    public void Write(string text) => Output.Write(Encoding.UTF8.GetBytes(text));
+
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
     public void Note(string line) => Say("kvctl: " + TerminalEscaper.Terminal(line));
 

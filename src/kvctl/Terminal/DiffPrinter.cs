@@ -20,7 +20,7 @@ internal static class DiffPrinter
     public static void Print(CommandIo io, ReadOnlySpan<byte> key, byte[]? before, byte[]? after)
     {
         string name = TerminalEscaper.Line(key);
-        io.Output.Write(Encoding.UTF8.GetBytes($"--- {(before is null ? Absent : name)}\n+++ {(after is null ? Absent : name)}\n{Body(before, after)}"));
+        io.Write($"--- {(before is null ? Absent : name)}\n+++ {(after is null ? Absent : name)}\n{Body(before, after)}");
     }
 
     private static string Body(byte[]? before, byte[]? after)

@@ -1,22 +1,11 @@
+using RaftStore.Contracts;
+
 namespace RaftStore.Kvctl.Terminal;
 
 /// <summary>Wraps standard input to make reads cancellable. The console's own stream does not support cancellation.</summary>
-internal sealed class InterruptibleInput(Stream input) : Stream
+internal sealed class InterruptibleInput(Stream input) : SequentialStream(FileAccess.Read)
 {
-    public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
-
-    public override int Read(byte[] buffer, int offset, int count) => input.Read(buffer, offset, count);
-
-    public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
-        ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
+    public override int Read(Span<byte> buffer) => input.Read(buffer);
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
@@ -26,14 +15,4 @@ internal sealed class InterruptibleInput(Stream input) : Stream
         own.AsMemory(0, count).CopyTo(buffer);
         return count;
     }
-
-    public override void Flush()
-    {
-    }
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 }

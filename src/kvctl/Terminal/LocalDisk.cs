@@ -2,7 +2,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>The file system for the files that kvctl writes durably: snapshots, data directories and contexts.</summary>
+/// <summary>Access to the files that kvctl writes: snapshots, data directories, contexts and secrets.</summary>
 internal static class LocalDisk
 {
     /// <summary>Returns <see cref="FileSystems.Default"/>.</summary>
@@ -17,5 +17,17 @@ internal static class LocalDisk
         {
             throw new UsageException(invalid.Message);
         }
+    }
+
+    /// <summary>Opens a file for writing. On Unix, only the owner may read a file that this creates.</summary>
+    public static FileStream CreateSecret(string path, FileMode mode = FileMode.Create)
+    {
+        FileStreamOptions options = new() { Mode = mode, Access = FileAccess.Write };
+        if (!OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        }
+
+        return new FileStream(path, options);
     }
 }

@@ -1,53 +1,17 @@
 using System.ComponentModel;
+using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Terminal;
 
 /// <summary>The process's standard output. Unlike the console's stream, this stream reports a broken pipe, as in <c>kvctl watch … | head</c>.</summary>
-internal sealed partial class StandardOutput : Stream
+internal sealed partial class StandardOutput() : SequentialStream(FileAccess.Write)
 {
     private const int File = 1;
     private const int Interrupted = 4;
     private const int TryAgain = 11;
 
-    /// <inheritdoc/>
-    public override bool CanRead => false;
-
-    /// <inheritdoc/>
-    public override bool CanSeek => false;
-
-    /// <inheritdoc/>
-    public override bool CanWrite => true;
-
-    /// <inheritdoc/>
-    public override long Length => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
-
     /// <summary>Opens standard output. On systems other than Linux, returns the console's stream, which ignores a broken pipe.</summary>
     public static Stream Open() => OperatingSystem.IsLinux() ? new StandardOutput() : Console.OpenStandardOutput();
-
-    /// <inheritdoc/>
-    public override void Flush()
-    {
-        // Writes are not buffered.
-    }
-
-    /// <inheritdoc/>
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
     /// <inheritdoc/>
     /// <exception cref="OutputException">Standard output cannot be written.</exception>

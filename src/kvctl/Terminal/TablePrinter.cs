@@ -15,7 +15,7 @@ internal static class TablePrinter
     {
         string[][] cells = [[.. headings], .. rows.Select(row => row.Select(cell => TerminalEscaper.Line(cell)).ToArray())];
         IEnumerable<string> lines = io.IsOutputTerminal ? Fit(cells, optional, io.TerminalWidth()) : Align(cells);
-        io.Output.Write(Encoding.UTF8.GetBytes(string.Concat(lines.Select(line => line.TrimEnd() + "\n"))));
+        io.Write(string.Concat(lines.Select(line => line.TrimEnd() + "\n")));
     }
 
     private static IEnumerable<string> Align(string[][] cells)

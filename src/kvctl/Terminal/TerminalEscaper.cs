@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace RaftStore.Kvctl.Terminal;
 
 /// <summary>Makes bytes safe to print, so that a stored value cannot send control sequences to the user's terminal.</summary>
@@ -21,7 +23,7 @@ internal static class TerminalEscaper
         var text = new StringBuilder(bytes.Length);
         while (!bytes.IsEmpty)
         {
-            if (Rune.DecodeFromUtf8(bytes, out Rune rune, out int length) != System.Buffers.OperationStatus.Done)
+            if (Rune.DecodeFromUtf8(bytes, out Rune rune, out int length) != OperationStatus.Done)
             {
                 foreach (byte b in bytes[..length])
                 {

@@ -4,7 +4,7 @@ namespace RaftStore.Daemon.CommandLine;
 internal static class EtcdSettings
 {
     /// <summary>For each of etcd's usual flags, the corresponding flag of this program, or a sentence if there is none.</summary>
-    private static readonly Dictionary<string, string> Equivalents = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, string> Equivalents = new()
     {
         ["--name"] = "--name",
         ["--data-dir"] = "--data",

@@ -40,7 +40,7 @@ public sealed class ApplyRegressionTests
         Apply(new GrantLeaseCommand(long.MinValue, KvLease.MaxTtlMs).Encode());
         Apply(new ExpireLeasesCommand(1, 1).Encode());
 
-        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        _store = SnapshotBytes.Reload(_store);
 
         Assert.NotNull(_store.Current.Table<LeasesView>().Find(long.MinValue));
     }
@@ -79,7 +79,7 @@ public sealed class ApplyRegressionTests
     public void IdempotencyKeys_OneAccountTakesAllItCan_OthersStillGetTheirs()
     {
         Apply(CommandGenerators.EnableAuth);
-        byte[] put = CommandGenerators.Encode(new PutCommand("b"u8, new byte[16_000], KvCondition.None, true, LeaseBinding.None));
+        byte[] put = new PutCommand("b"u8, new byte[16_000], KvCondition.None, true, LeaseBinding.None).ToBytes();
         Apply(CommandGenerators.Root, SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "historyAge"), 0)]));
         int taken = 0;
         while (Apply(Eve, Guards.Once($"key-{taken}", put)).Status == KvStatus.Done)
@@ -99,9 +99,9 @@ public sealed class ApplyRegressionTests
     {
         Apply(new ExpireLeasesCommand(1).Encode());
         Apply(new GrantLeaseCommand(7, ttlMs).Encode());
-        byte[] expire = new ExpireLeasesCommand(2).Encode().ToArray();
+        byte[] expire = new ExpireLeasesCommand(2).ToBytes();
         new Step(expire, electedMs).ApplyTo(_store);
-        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        _store = SnapshotBytes.Reload(_store);
 
         new Step(expire, endMs - electedMs - 1).ApplyTo(_store);
         Assert.NotNull(_store.Current.Table<LeasesView>().Find(7));
@@ -113,7 +113,7 @@ public sealed class ApplyRegressionTests
     public void Transaction_NeedsAKeyThatItHasChanged_ChangesNothing()
     {
         long revision = Apply(PutCommand.Encode("k"u8, "v"u8)).Revision;
-        byte[] keep = CommandGenerators.Encode(new PutCommand("k"u8, default) { KeepsValue = true });
+        byte[] keep = new PutCommand("k"u8, default) { KeepsValue = true }.ToBytes();
 
         KvResult result = Apply(CommandGenerators.EncodeTransaction([], [[DeleteCommand.Encode("k"u8), keep]], []));
 

@@ -26,32 +26,9 @@ public sealed class KvStoreModelTests
         KvStatus[] mustHappen)
     {
         KvLimits limits = new() { HistoryAgeMs = ageMs, HistoryPercent = historyPercent, MinHistoryRevisions = minRevisions, QuotaBytes = quotaBytes };
-        NaiveStore naive = new(limits);
-        KvState state = new(limits, versions: new VersionStore(segmentBytes: 512));
-        KvStore store = new(state);
         RandomCommands commands = new(seed);
         SortedSet<KvStatus> happened = [];
-        for (int index = 1; index <= 1_000; index++)
-        {
-            long before = naive.Revision;
-            byte[] command = commands.Next(before, out Func<NaiveStore, KvStatus> expected);
-            naive.BeginEntry(commands.ClusterTimeMs);
-            KvResult result = store.Apply(index, commands.ClusterTimeMs, command);
-            Assert.Equal(expected(naive), result.Status);
-            happened.Add(result.Status);
-            naive.EndEntry(naive.Revision == before ? 0 : naive.Retained().Count(version => version.ModRevision == naive.Revision));
-            Assert.Equal(naive.Revision, result.Revision);
-            if (index % 10 == 0)
-            {
-                store.Publish();
-                CompareSums(naive, state, store.Current);
-            }
-
-            if (index % 50 == 0)
-            {
-                CompareReads(naive, store.Current, commands);
-            }
-        }
+        KvStore store = Run(limits, commands, (_, _, result) => happened.Add(result.Status));
 
         Assert.Equal(mustHappen, happened);
         Assert.Equal(minRevisions < 1_000, store.Current.CompactedRevision > 0);
@@ -68,35 +45,15 @@ public sealed class KvStoreModelTests
     {
         // While time stands still, a backlog lasts for many entries, so that later compactions and the policy interact with it.
         KvLimits limits = new() { QuotaBytes = 100L * (historyKiB << 10), HistoryPercent = 1, HistoryAgeMs = 600_000, MinHistoryRevisions = 20 };
-        NaiveStore naive = new(limits);
-        KvState state = new(limits, versions: new VersionStore(segmentBytes: 512));
-        KvStore store = new(state);
         RandomCommands commands = new(seed) { CompactOneIn = compactOneIn, MaxPauseMs = maxPauseMs };
         SortedSet<KvStatus> happened = [];
         int withBacklog = 0;
-        for (int index = 1; index <= 1_000; index++)
+        Run(limits, commands, (naive, store, result) =>
         {
-            long before = naive.Revision;
-            byte[] command = commands.Next(before, out Func<NaiveStore, KvStatus> expected);
-            naive.BeginEntry(commands.ClusterTimeMs);
-            KvResult result = store.Apply(index, commands.ClusterTimeMs, command);
-            Assert.Equal(expected(naive), result.Status);
             happened.Add(result.Status);
-            naive.EndEntry(naive.Revision == before ? 0 : naive.Retained().Count(version => version.ModRevision == naive.Revision));
-            Assert.Equal(naive.Revision, result.Revision);
             Assert.Equal(naive.CompactionBlocker, store.CompactionBlocker);
             withBacklog += store.HasBacklog() ? 1 : 0;
-            if (index % 10 == 0)
-            {
-                store.Publish();
-                CompareSums(naive, state, store.Current);
-            }
-
-            if (index % 50 == 0)
-            {
-                CompareReads(naive, store.Current, commands);
-            }
-        }
+        });
 
         Assert.Equal([KvStatus.Done, KvStatus.ConditionFailed, KvStatus.AlreadyCompacted, KvStatus.FutureRevision], happened);
         Assert.True(maxPauseMs > 0 || withBacklog > 50, $"there was a backlog at {withBacklog} entries only");
@@ -109,12 +66,28 @@ public sealed class KvStoreModelTests
     public void Store_RandomTransactions_MatchesNaiveStore(int seed, int transactOneIn, long quotaBytes)
     {
         KvLimits limits = new() { HistoryAgeMs = 500, MinHistoryRevisions = 5, QuotaBytes = quotaBytes };
-        NaiveStore naive = new(limits);
-        KvState state = new(limits, versions: new VersionStore(segmentBytes: 512));
-        KvStore store = new(state);
         RandomCommands commands = new(seed) { TransactOneIn = transactOneIn, CompactOneIn = 50 };
         HashSet<KvStatus> happened = [];
         int readItems = 0;
+        Run(limits, commands, (naive, _, result) =>
+        {
+            happened.Add(result.Status);
+            Assert.Equal(naive.Reads, ReadsOf(result));
+            readItems += naive.Reads.Count;
+            naive.Reads.Clear();
+        });
+
+        Assert.Contains(KvStatus.ComparisonFailed, happened);
+        Assert.Equal(quotaBytes < 1 << 20, happened.Contains(KvStatus.QuotaReached));
+        Assert.True(readItems > 10, $"only {readItems} items were read");
+    }
+
+    /// <summary>Applies a thousand commands to a new store and to its model, and compares them.</summary>
+    private static KvStore Run(KvLimits limits, RandomCommands commands, Action<NaiveStore, KvStore, KvResult> afterEach)
+    {
+        NaiveStore naive = new(limits);
+        KvState state = new(limits, versions: new VersionStore(segmentBytes: 512));
+        KvStore store = new(state);
         for (int index = 1; index <= 1_000; index++)
         {
             long before = naive.Revision;
@@ -122,12 +95,9 @@ public sealed class KvStoreModelTests
             naive.BeginEntry(commands.ClusterTimeMs);
             KvResult result = store.Apply(index, commands.ClusterTimeMs, command);
             Assert.Equal(expected(naive), result.Status);
-            happened.Add(result.Status);
-            Assert.Equal(naive.Reads, ReadsOf(result));
-            readItems += naive.Reads.Count;
-            naive.Reads.Clear();
             naive.EndEntry(naive.Revision == before ? 0 : naive.Retained().Count(version => version.ModRevision == naive.Revision));
             Assert.Equal(naive.Revision, result.Revision);
+            afterEach(naive, store, result);
             if (index % 10 == 0)
             {
                 store.Publish();
@@ -140,9 +110,7 @@ public sealed class KvStoreModelTests
             }
         }
 
-        Assert.Contains(KvStatus.ComparisonFailed, happened);
-        Assert.Equal(quotaBytes < 1 << 20, happened.Contains(KvStatus.QuotaReached));
-        Assert.True(readItems > 10, $"only {readItems} items were read");
+        return store;
     }
 
     /// <summary>The items that the reads of a transaction returned. The item that a failed comparison saw does not count.</summary>

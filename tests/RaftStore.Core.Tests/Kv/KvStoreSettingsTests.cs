@@ -10,7 +10,6 @@ namespace RaftStore.Kv.Tests;
 public sealed class KvStoreSettingsTests
 {
     private readonly KvStore _store = new();
-    private long _index;
 
     [Fact]
     public void ChangeSettings_Some_CreatesNoRevision()
@@ -100,10 +99,5 @@ public sealed class KvStoreSettingsTests
     private KvResult Change(params (string Name, long Value)[] changes) =>
         Apply(SettingsCommand.Encode([.. changes.Select(change => new KvSettingChange(KvSetting.Find(change.Name)!, change.Value))]));
 
-    private KvResult Apply(byte[] command)
-    {
-        KvResult result = _store.Apply(++_index, 0, command);
-        _store.Publish();
-        return result;
-    }
+    private KvResult Apply(byte[] command) => _store.ApplyNext(command);
 }

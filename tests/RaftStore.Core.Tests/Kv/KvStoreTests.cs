@@ -8,7 +8,6 @@ namespace RaftStore.Kv.Tests;
 public sealed class KvStoreTests
 {
     private readonly KvStore _store = new();
-    private long _index;
 
     [Fact]
     public void Store_New_IsEmpty()
@@ -219,12 +218,7 @@ public sealed class KvStoreTests
 
     private static (int Count, bool More) Page((List<KvItem> Items, long Count, bool More) page) => (page.Items.Count, page.More);
 
-    private KvResult Apply(byte[] command)
-    {
-        KvResult result = _store.Apply(++_index, 0, command);
-        _store.Publish();
-        return result;
-    }
+    private KvResult Apply(byte[] command) => _store.ApplyNext(command);
 
     private string? Item(string key, long? revision = null) =>
         _store.Current.TryGet(Bytes.Of(key), revision ?? _store.Current.Revision, out KvItem item) ? Bytes.Describe(item) : null;

@@ -229,7 +229,7 @@ public sealed class MemoryRulesTests : IDisposable
         return Apply(new KvTransaction([], operations, new()).Encode());
     }
 
-    private void Set(string name, long value) => Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find(name)!, value)]));
+    private void Set(string name, long value) => Apply(StoreWriting.Setting(name, value));
 
     private KvResult Apply(ReadOnlyMemory<byte> command) => new Step(command.ToArray()).ApplyTo(_store);
 
@@ -243,7 +243,7 @@ public sealed class MemoryRulesTests : IDisposable
             DeleteRangeCommand.Encode(KeyRange.From(default)),
             CompactCommand.Encode(6),
             [],
-            SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 30)]),
+            StoreWriting.Setting("quotaBytes", 1 << 30),
         ];
 
         Array.ForEach(log, command => new Step(command, 100).ApplyTo(store));

@@ -50,7 +50,7 @@ public sealed class RulesVersionTests : IDisposable
     {
         new Step([]).ApplyTo(_store);
 
-        using KvStore loaded = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        using KvStore loaded = SnapshotBytes.Reload(_store);
 
         Assert.Equal((RulesVersion.None, _store.Current.Hash), (loaded.Current.Rules, loaded.Current.Hash));
     }
@@ -64,12 +64,12 @@ public sealed class RulesVersionTests : IDisposable
     {
         using KvStore other = new(new KvState(new KvLimits { QuotaBytes = 8L << 30 }) { Rules = rules });
 
-        FormatException refusal = Assert.Throws<FormatException>(() => SnapshotBytes.Load(SnapshotBytes.Write(other.Current)));
+        FormatException refusal = Assert.Throws<FormatException>(() => SnapshotBytes.Reload(other));
 
         Assert.Contains(advice, refusal.Message);
     }
 
     private KvResult Put() => new Step(PutCommand.Encode("k"u8, "v"u8)).ApplyTo(_store);
 
-    private KvResult Upgrade(RulesVersion rules) => new Step(new UpgradeRulesCommand(rules).Encode().ToArray()).ApplyTo(_store);
+    private KvResult Upgrade(RulesVersion rules) => new Step(new UpgradeRulesCommand(rules).ToBytes()).ApplyTo(_store);
 }

@@ -14,9 +14,9 @@ public sealed class ForbidLeadingTests
 
         node.Raft.ForbidLeading();
 
-        Assert.Equal((RaftRole.Follower, 1L), (node.Raft.Role, node.Raft.Term));
+        node.AssertRole(RaftRole.Follower, term: 1);
         node.Elapse(60_000);
-        Assert.Equal((RaftRole.Follower, 1L), (node.Raft.Role, node.Raft.Term));
+        node.AssertRole(RaftRole.Follower, term: 1);
     }
 
     [Fact]
@@ -27,7 +27,7 @@ public sealed class ForbidLeadingTests
         node.Elapse(60_000);
         Assert.Equal(RaftRole.Follower, node.Raft.Role);
 
-        node.Step(new VoteRequest(IdOf(2), IdOf(1), 5, new EntryId(9, 4)));
+        node.Step(new VoteRequest(N2, N1, 5, new EntryId(9, 4)));
 
         node.Sync();
         Assert.Equal(5, node.Raft.Term);
@@ -43,19 +43,19 @@ public sealed class ForbidLeadingTests
 
         node.Raft.AllowLeading();
 
-        node.ElapseUntil(() => node.Raft.Role == RaftRole.PreCandidate);
+        node.ElapseUntil(RaftRole.PreCandidate);
     }
 
     [Fact]
     public void IsApplyPaused_Follower_AcknowledgesWithoutApplying()
     {
         Driver node = new Driver(size: 3).Following(2, term: 1);
-        node.Step(Append(2, 1, 1, EntryId.Zero, 1, Batch(1, 1)));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 1, Batch(1, 1)));
         node.Sync();
         Assert.Equal(1, node.Raft.AppliedIndex);
         node.Raft.IsApplyPaused = true;
 
-        node.Step(Append(2, 1, 1, new EntryId(1, 1), 4, Batch(2, 1), Batch(3, 1), Batch(4, 1)));
+        node.Step(AppendFrom(N2, 1, new EntryId(1, 1), 4, Batch(2, 1), Batch(3, 1), Batch(4, 1)));
         node.Sync();
         Assert.Contains(node.Sent, message => message is AppendEntriesResponse { Success: true, MatchIndex: 4 });
         Assert.Equal((4L, 1L, 1), (node.Raft.CommitIndex, node.Raft.AppliedIndex, node.Applied.Count));
@@ -72,7 +72,7 @@ public sealed class ForbidLeadingTests
     public void ReplaceState_BackwardsOrUncommitted_Throws()
     {
         Driver node = new Driver(size: 3).Following(2, term: 1);
-        node.Step(Append(2, 1, 1, EntryId.Zero, 2, Batch(1, 1), Batch(2, 1), Batch(3, 1)));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 2, Batch(1, 1), Batch(2, 1), Batch(3, 1)));
         node.Sync();
 
         Assert.Throws<RaftInvariantException>(() => node.Raft.ReplaceState(Snapshot(1)));
@@ -85,8 +85,8 @@ public sealed class ForbidLeadingTests
     [Fact]
     public void ReplaceState_EntriesNotYetDurable_FreesTheirMemory()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = IdOf(1), Seed = 1, CatchUpBytes = 0 }).Following(2, term: 1);
-        node.Step(Append(2, 1, 1, EntryId.Zero, 2, Batch(1, 1), Batch(2, 1)));
+        Driver node = new Driver(options: new RaftOptions { Id = N1, Seed = 1, CatchUpBytes = 0 }).Following(2, term: 1);
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 2, Batch(1, 1), Batch(2, 1)));
         node.Take();
         Assert.Equal((2L, 0L, 2), (node.Raft.AppliedIndex, node.Raft.DurableIndex, node.Raft.Log.Count));
 

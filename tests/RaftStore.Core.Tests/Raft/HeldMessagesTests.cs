@@ -1,6 +1,5 @@
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.State;
-using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests;
 
@@ -14,7 +13,7 @@ public sealed class HeldMessagesTests
         int last = HeldMessages.MaxCount + 10;
         for (int i = 1; i <= last; i++)
         {
-            held.Add(new HeldMessage(new PersistToken(i), new AppendEntriesResponse(IdOf(2), IdOf(1), 1, true, i - 1, i, EntryId.Zero)));
+            held.Add(new HeldMessage(new PersistToken(i), new AppendEntriesResponse(N2, N1, 1, true, i - 1, i, EntryId.Zero)));
         }
 
         Assert.Equal(HeldMessages.MaxCount, held.Count);

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Tests.Cluster;
@@ -15,50 +16,50 @@ public sealed class MessageChecksTests
         SnapshotMetadata snapshot = new(new EntryId(5, 1), 0, ConfigurationOf(3), 10);
         return
         [
-            new HeartbeatResponse(IdOf(9), IdOf(1), 1, 0, 0, 0),
-            new Heartbeat(IdOf(1), IdOf(1), 1, 0, 0, -1, 0, 0),
-            new Heartbeat(NodeId.None, IdOf(1), 1, 0, 0, -1, 0, 0),
-            new Heartbeat(IdOf(2), IdOf(3), 1, 0, 0, -1, 0, 0),
-            new Heartbeat(IdOf(2), IdOf(1), 0, 0, 0, -1, 0, 0),
-            new Heartbeat(IdOf(2), IdOf(1), -1, 0, 0, -1, 0, 0),
-            new Heartbeat(IdOf(2), IdOf(1), Huge, 0, 0, -1, 0, 0),
-            new Heartbeat(IdOf(2), IdOf(1), 1, -1, 0, -1, 0, 0),
-            new Heartbeat(IdOf(2), IdOf(1), 1, Huge, 0, -1, 0, 0),
-            new Heartbeat(IdOf(2), IdOf(1), 1, 0, -1, -1, 0, 0),
-            new Heartbeat(IdOf(2), IdOf(1), 1, 0, 0, -2, 0, 0),
-            new Heartbeat(IdOf(2), IdOf(1), 1, 0, 0, -1, -1, 0),
-            new Heartbeat(IdOf(2), IdOf(1), 1, 0, 0, -1, 0, -1),
-            new HeartbeatResponse(IdOf(2), IdOf(1), 1, -1, 0, 0),
-            new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, Huge, 0),
-            new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, -5),
-            new VoteRequest(IdOf(2), IdOf(1), 1, new EntryId(0, 1)),
-            new VoteRequest(IdOf(2), IdOf(1), 1, new EntryId(1, 0)),
-            new VoteRequest(IdOf(2), IdOf(1), 1, new EntryId(-1, -1)),
-            new PreVoteRequest(IdOf(2), IdOf(1), Huge, EntryId.Zero),
-            new PreVoteRequest(IdOf(2), IdOf(1), 1, new EntryId(Huge, Huge)),
-            new PreVoteResponse(IdOf(2), IdOf(1), -1, true),
-            new VoteResponse(IdOf(2), IdOf(1), 0, true),
-            Append(2, 1, 1, new EntryId(-1, 0), 0),
-            Append(2, 1, 1, new EntryId(1, 2), 0),
-            Append(2, 1, 1, EntryId.Zero, -1),
-            Append(2, 1, 1, EntryId.Zero, 0, Batch(2, 1)),
-            Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 2)),
-            Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1), Batch(3, 1)),
-            Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1), Batch(1, 1)),
-            Append(2, 1, 2, EntryId.Zero, 0, Batch(1, 2), Batch(2, 1)),
-            Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1, clusterTimeMs: 5), Batch(2, 1, clusterTimeMs: 4)),
-            Append(2, 1, 9, new EntryId(Huge - 5, 1), 0),
-            new AppendEntriesResponse(IdOf(2), IdOf(1), 1, true, -1, 0, EntryId.Zero),
-            new AppendEntriesResponse(IdOf(2), IdOf(1), 1, true, 0, Huge, EntryId.Zero),
-            new AppendEntriesResponse(IdOf(2), IdOf(1), 1, false, 0, 0, new EntryId(-9, 3)),
-            new ReadIndexResponse(IdOf(2), IdOf(1), 1, new ReadId(1), -2),
-            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot, -1, new byte[1]),
-            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot, 5, new byte[6]),
-            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot, Huge, new byte[6]),
-            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot with { LastIncluded = EntryId.Zero }, 0, new byte[1]),
-            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot with { LastIncluded = new EntryId(5, 2) }, 0, new byte[1]),
-            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot with { LengthBytes = -1 }, 0, new byte[1]),
-            new InstallSnapshotResponse(IdOf(2), IdOf(1), 1, new EntryId(5, 1), -1),
+            new HeartbeatResponse(IdOf(9), N1, 1, 0, 0, 0),
+            new Heartbeat(N1, N1, 1, 0, 0, -1, 0, 0),
+            new Heartbeat(NodeId.None, N1, 1, 0, 0, -1, 0, 0),
+            new Heartbeat(N2, N3, 1, 0, 0, -1, 0, 0),
+            HeartbeatFrom(N2, 0),
+            HeartbeatFrom(N2, -1),
+            HeartbeatFrom(N2, Huge),
+            new Heartbeat(N2, N1, 1, -1, 0, -1, 0, 0),
+            new Heartbeat(N2, N1, 1, Huge, 0, -1, 0, 0),
+            new Heartbeat(N2, N1, 1, 0, -1, -1, 0, 0),
+            new Heartbeat(N2, N1, 1, 0, 0, -2, 0, 0),
+            new Heartbeat(N2, N1, 1, 0, 0, -1, -1, 0),
+            new Heartbeat(N2, N1, 1, 0, 0, -1, 0, -1),
+            new HeartbeatResponse(N2, N1, 1, -1, 0, 0),
+            new HeartbeatResponse(N2, N1, 1, 0, Huge, 0),
+            new HeartbeatResponse(N2, N1, 1, 0, 0, -5),
+            new VoteRequest(N2, N1, 1, new EntryId(0, 1)),
+            new VoteRequest(N2, N1, 1, new EntryId(1, 0)),
+            new VoteRequest(N2, N1, 1, new EntryId(-1, -1)),
+            new PreVoteRequest(N2, N1, Huge, EntryId.Zero),
+            new PreVoteRequest(N2, N1, 1, new EntryId(Huge, Huge)),
+            new PreVoteResponse(N2, N1, -1, true),
+            new VoteResponse(N2, N1, 0, true),
+            AppendFrom(N2, 1, new EntryId(-1, 0), 0),
+            AppendFrom(N2, 1, new EntryId(1, 2), 0),
+            AppendFrom(N2, 1, EntryId.Zero, -1),
+            AppendFrom(N2, 1, EntryId.Zero, 0, Batch(2, 1)),
+            AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 2)),
+            AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1), Batch(3, 1)),
+            AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1), Batch(1, 1)),
+            AppendFrom(N2, 2, EntryId.Zero, 0, Batch(1, 2), Batch(2, 1)),
+            AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1, clusterTimeMs: 5), Batch(2, 1, clusterTimeMs: 4)),
+            AppendFrom(N2, 9, new EntryId(Huge - 5, 1), 0),
+            new AppendEntriesResponse(N2, N1, 1, true, -1, 0, EntryId.Zero),
+            new AppendEntriesResponse(N2, N1, 1, true, 0, Huge, EntryId.Zero),
+            new AppendEntriesResponse(N2, N1, 1, false, 0, 0, new EntryId(-9, 3)),
+            new ReadIndexResponse(N2, N1, 1, new ReadId(1), -2),
+            new InstallSnapshot(N2, N1, 1, snapshot, -1, new byte[1]),
+            new InstallSnapshot(N2, N1, 1, snapshot, 5, new byte[6]),
+            new InstallSnapshot(N2, N1, 1, snapshot, Huge, new byte[6]),
+            new InstallSnapshot(N2, N1, 1, snapshot with { LastIncluded = EntryId.Zero }, 0, new byte[1]),
+            new InstallSnapshot(N2, N1, 1, snapshot with { LastIncluded = new EntryId(5, 2) }, 0, new byte[1]),
+            new InstallSnapshot(N2, N1, 1, snapshot with { LengthBytes = -1 }, 0, new byte[1]),
+            new InstallSnapshotResponse(N2, N1, 1, new EntryId(5, 1), -1),
         ];
     }
 
@@ -82,7 +83,7 @@ public sealed class MessageChecksTests
     {
         Driver node = new Driver(logTerms: [1, 1, 1], commitIndex: 2).Following(2, 5);
 
-        node.Step(Append(2, 1, 5, new EntryId(1, 1), 0, Batch(2, 4)));
+        node.Step(AppendFrom(N2, 5, new EntryId(1, 1), 0, Batch(2, 4)));
 
         Assert.Equal(1, node.Raft.DroppedMessages);
         Assert.Equal(new EntryId(3, 1), node.Raft.LastEntry);
@@ -94,13 +95,13 @@ public sealed class MessageChecksTests
     {
         Driver node = new Driver().Following(2, 4);
         node.Raft.InstallSnapshot(new SnapshotMetadata(new EntryId(4, 3), 100, ConfigurationOf(3), 1));
-        node.Step(Append(2, 1, 4, new EntryId(4, 3), 4, Batch(5, 4, clusterTimeMs: 100)));
+        node.Step(AppendFrom(N2, 4, new EntryId(4, 3), 4, Batch(5, 4, clusterTimeMs: 100)));
         ReadOnlyMemory<byte>[] two = [new byte[1], new byte[1]];
 
-        node.Step(Append(2, 1, 4, new EntryId(3, 3), 4, EntryBatch.Seal(new EntryId(4, 3), 100, EntryKind.Command, two)));
-        node.Step(Append(2, 1, 4, new EntryId(4, 3), 4, EntryBatch.Seal(new EntryId(5, 4), 100, EntryKind.Command, two)));
-        node.Step(Append(2, 1, 4, new EntryId(5, 4), 4, Batch(6, 4, clusterTimeMs: 99)));
-        node.Step(Append(2, 1, 4, new EntryId(2, 1), 4, Batch(3, 1), Batch(4, 1), Batch(5, 1), Batch(6, 2)));
+        node.Step(AppendFrom(N2, 4, new EntryId(3, 3), 4, EntryBatch.Seal(new EntryId(4, 3), 100, EntryKind.Command, two)));
+        node.Step(AppendFrom(N2, 4, new EntryId(4, 3), 4, EntryBatch.Seal(new EntryId(5, 4), 100, EntryKind.Command, two)));
+        node.Step(AppendFrom(N2, 4, new EntryId(5, 4), 4, Batch(6, 4, clusterTimeMs: 99)));
+        node.Step(AppendFrom(N2, 4, new EntryId(2, 1), 4, Batch(3, 1), Batch(4, 1), Batch(5, 1), Batch(6, 2)));
 
         Assert.Equal(4, node.Raft.DroppedMessages);
         Assert.Equal(new EntryId(5, 4), node.Raft.LastEntry);
@@ -111,9 +112,9 @@ public sealed class MessageChecksTests
     {
         Driver node = new Driver().Following(2, 1);
 
-        node.Step(Append(3, 1, 1, EntryId.Zero, 0, Batch(1, 1)));
+        node.Step(AppendFrom(N3, 1, EntryId.Zero, 0, Batch(1, 1)));
 
-        Assert.Equal((1L, IdOf(2), EntryId.Zero), (node.Raft.DroppedMessages, node.Raft.Leader, node.Raft.LastEntry));
+        Assert.Equal((1L, N2, EntryId.Zero), (node.Raft.DroppedMessages, node.Raft.Leader, node.Raft.LastEntry));
     }
 
     // Whatever the numbers in a message and the node's role, no exception is thrown, and the node keeps its promises.
@@ -176,7 +177,7 @@ public sealed class MessageChecksTests
         };
     }
 
-    private static System.Collections.Immutable.ImmutableArray<EntryBatch> RandomBatches(Prng prng, EntryId prev)
+    private static ImmutableArray<EntryBatch> RandomBatches(Prng prng, EntryId prev)
     {
         long first = prev.Index is >= 0 and < 1000 ? prev.Index + 1 : 1;
         long term = prev.Term is > 0 and < 1000 ? prev.Term : 1;

@@ -12,9 +12,9 @@ public sealed class ReadyBuilderTests
     public void Messages_TermNotDurable_AreHeld()
     {
         var node = new Driver();
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, 1, -1, 0, 0));
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, 2, -1, 0, 0));
-        node.Step(Append(2, 1, 5, new EntryId(3, 3), 0));
+        node.Step(new Heartbeat(N2, N1, 5, 0, 1, -1, 0, 0));
+        node.Step(new Heartbeat(N2, N1, 5, 0, 2, -1, 0, 0));
+        node.Step(AppendFrom(N2, 5, new EntryId(3, 3), 0));
         Assert.Empty(node.Sent);
 
         node.Sync();
@@ -27,23 +27,23 @@ public sealed class ReadyBuilderTests
     public void Responses_TermEndedBeforeTakeReady_AreDropped()
     {
         var node = new Driver();
-        node.Raft.Step(new VoteRequest(IdOf(2), IdOf(1), 5, EntryId.Zero));
-        node.Raft.Step(new VoteRequest(IdOf(3), IdOf(1), 6, EntryId.Zero));
+        node.Raft.Step(new VoteRequest(N2, N1, 5, EntryId.Zero));
+        node.Raft.Step(new VoteRequest(N3, N1, 6, EntryId.Zero));
         node.Take();
 
         // One write, of the later term. A vote of term 5 was never durable and is never sent.
-        Assert.Equal(new HardState(6, IdOf(3)), Assert.Single(node.Writes).HardState);
+        Assert.Equal(new HardState(6, N3), Assert.Single(node.Writes).HardState);
         node.Sync();
-        Assert.Equal((6L, IdOf(3)), (node.Only<VoteResponse>().Term, node.Only<VoteResponse>().To));
+        Assert.Equal((6L, N3), (node.Only<VoteResponse>().Term, node.Only<VoteResponse>().To));
     }
 
     [Fact]
     public void HeldMessages_TermEnded_AreDropped()
     {
         var node = new Driver();
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, 1, -1, 0, 0));
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, 2, -1, 0, 0)); // held back
-        node.Step(new Heartbeat(IdOf(3), IdOf(1), 6, 0, 3, -1, 0, 0));
+        node.Step(new Heartbeat(N2, N1, 5, 0, 1, -1, 0, 0));
+        node.Step(new Heartbeat(N2, N1, 5, 0, 2, -1, 0, 0)); // held back
+        node.Step(new Heartbeat(N3, N1, 6, 0, 3, -1, 0, 0));
 
         node.Sync();
 
@@ -55,9 +55,9 @@ public sealed class ReadyBuilderTests
     public void Heartbeat_EntriesStillBeingWritten_GetsAResponse()
     {
         var node = new Driver();
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, 1, -1, 0, 0));
-        node.Step(Append(2, 1, 5, EntryId.Zero, 0, Batch(1, 5)));
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, 2, -1, 0, 0));
+        node.Step(new Heartbeat(N2, N1, 5, 0, 1, -1, 0, 0));
+        node.Step(AppendFrom(N2, 5, EntryId.Zero, 0, Batch(1, 5)));
+        node.Step(new Heartbeat(N2, N1, 5, 0, 2, -1, 0, 0));
 
         node.SyncOne();
 
@@ -73,8 +73,8 @@ public sealed class ReadyBuilderTests
     public void Messages_TermAlreadyDurable_AreSentAtOnce()
     {
         var node = new Driver();
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, 1, -1, 0, 0));
-        node.Raft.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, 2, -1, 0, 0));
+        node.Step(new Heartbeat(N2, N1, 5, 0, 1, -1, 0, 0));
+        node.Raft.Step(new Heartbeat(N2, N1, 5, 0, 2, -1, 0, 0));
 
         node.Sync();
 
@@ -87,7 +87,7 @@ public sealed class ReadyBuilderTests
         var node = new Driver();
         for (int i = 0; i < 5000; i++)
         {
-            node.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, i, -1, 0, 0));
+            node.Step(new Heartbeat(N2, N1, 5, 0, i, -1, 0, 0));
         }
 
         node.Sync();
@@ -99,23 +99,23 @@ public sealed class ReadyBuilderTests
     public void Entries_TruncatedBeforeTakeReady_AreNeverWritten()
     {
         Driver node = new Driver(logTerms: [1]).Following(2, 2);
-        node.Raft.Step(Append(2, 1, 2, new EntryId(1, 1), 0, Batch(2, 2), Batch(3, 2)));
-        node.Raft.Step(Append(3, 1, 3, new EntryId(1, 1), 0, Batch(2, 3)));
+        node.Raft.Step(AppendFrom(N2, 2, new EntryId(1, 1), 0, Batch(2, 2), Batch(3, 2)));
+        node.Raft.Step(AppendFrom(N3, 3, new EntryId(1, 1), 0, Batch(2, 3)));
         node.Take();
 
         PersistRequest write = Assert.Single(node.Writes);
         Assert.Null(write.TruncateFrom);
         Assert.Equal(new EntryId(2, 3), Assert.Single(write.Batches).Last);
         node.Sync();
-        Assert.Equal((2L, IdOf(3)), (node.Only<AppendEntriesResponse>().MatchIndex, node.Only<AppendEntriesResponse>().To));
+        Assert.Equal((2L, N3), (node.Only<AppendEntriesResponse>().MatchIndex, node.Only<AppendEntriesResponse>().To));
     }
 
     [Fact]
     public void Truncation_TwiceInOneRun_RequestsLowerOne()
     {
         Driver node = new Driver(logTerms: [1, 1, 1, 1]).Following(2, 2);
-        node.Raft.Step(Append(2, 1, 2, new EntryId(3, 1), 0, Batch(4, 2)));
-        node.Raft.Step(Append(3, 1, 3, new EntryId(1, 1), 0, Batch(2, 3)));
+        node.Raft.Step(AppendFrom(N2, 2, new EntryId(3, 1), 0, Batch(4, 2)));
+        node.Raft.Step(AppendFrom(N3, 3, new EntryId(1, 1), 0, Batch(2, 3)));
         node.Take();
 
         PersistRequest write = Assert.Single(node.Writes);
@@ -135,8 +135,8 @@ public sealed class ReadyBuilderTests
         PersistRequest? persist = ready.Persist;
 
         leader.Raft.Propose([new byte[1]]);
-        leader.Raft.Step(new ReadIndexRequest(IdOf(2), IdOf(1), 1, new ReadId(1)));
-        leader.Raft.Step(new PreVoteRequest(IdOf(2), IdOf(1), 2, EntryId.Zero));
+        leader.Raft.Step(new ReadIndexRequest(N2, N1, 1, new ReadId(1)));
+        leader.Raft.Step(new PreVoteRequest(N2, N1, 2, EntryId.Zero));
 
         Assert.Equal(messages, ready.Messages.Count);
         Assert.Same(persist, ready.Persist);
@@ -149,7 +149,7 @@ public sealed class ReadyBuilderTests
     {
         Driver node = new Driver(logTerms: [1, 1]).Following(2, 2);
 
-        node.Step(Append(2, 1, 2, new EntryId(2, 1), 2, Batch(3, 2)));
+        node.Step(AppendFrom(N2, 2, new EntryId(2, 1), 2, Batch(3, 2)));
 
         Assert.Equal(2, node.Writes.Single().CommitIndex);
     }

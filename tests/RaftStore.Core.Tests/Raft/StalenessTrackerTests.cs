@@ -23,10 +23,10 @@ public sealed class StalenessTrackerTests
         node.Elapse(1000);
         long stampMs = node.NowMs - 30;
 
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 1, 0, 1, stampMs, 20, 1));
+        node.Step(new Heartbeat(N2, N1, 1, 0, 1, stampMs, 20, 1));
         Assert.Equal(-1, node.Raft.StalenessMs(node.NowMs));
 
-        node.Step(Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1)));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1)));
         Assert.Equal(50, node.Raft.StalenessMs(node.NowMs));
         Assert.Equal(150, node.Raft.StalenessMs(node.NowMs + 100));
     }
@@ -64,11 +64,11 @@ public sealed class StalenessTrackerTests
     {
         Driver node = new Driver().Following(2, 1);
 
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 1, 0, 1, 9_999, 0, 0));
+        node.Step(new Heartbeat(N2, N1, 1, 0, 1, 9_999, 0, 0));
         Assert.Equal(-1, node.Raft.StalenessMs(node.NowMs));
 
         // A timestamp from the future cannot come from this node's clock either.
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 1, 0, 1, node.NowMs + 1, 0, 0));
+        node.Step(new Heartbeat(N2, N1, 1, 0, 1, node.NowMs + 1, 0, 0));
         Assert.Equal(-1, node.Raft.StalenessMs(node.NowMs));
     }
 
@@ -77,7 +77,7 @@ public sealed class StalenessTrackerTests
     {
         Driver node = new Driver().Elected(noOpCommitted: false);
         node.Elapse(100);
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 1, 777, 0));
+        node.Step(new HeartbeatResponse(N2, N1, 1, 1, 777, 0));
         node.Forget();
 
         node.Elapse(100);
@@ -95,7 +95,7 @@ public sealed class StalenessTrackerTests
         long round = node.SentTo<Heartbeat>(2).Last().ReadRound;
         node.Elapse(70);
 
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, round, 777, 1));
+        node.Step(new HeartbeatResponse(N2, N1, 1, round, 777, 1));
 
         Assert.Equal(70, node.Raft.StalenessMs(node.NowMs));
         node.Forget();
@@ -111,7 +111,7 @@ public sealed class StalenessTrackerTests
     {
         Driver node = new Driver().Elected();
         node.Elapse(100);
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 1, 777, 1));
+        node.Step(new HeartbeatResponse(N2, N1, 1, 1, 777, 1));
         Assert.Equal(0, node.Raft.StalenessMs(node.NowMs));
         node.Raft.IsApplyPaused = true;
         node.Propose("a");
@@ -121,7 +121,7 @@ public sealed class StalenessTrackerTests
 
         Assert.NotEqual(0, node.Raft.StalenessMs(node.NowMs + 500));
         node.Elapse(100);
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 2, 888, 1));
+        node.Step(new HeartbeatResponse(N2, N1, 1, 2, 888, 1));
         Assert.InRange(node.Raft.StalenessMs(node.NowMs), -1, 200);
         Assert.NotEqual(0, node.Raft.StalenessMs(node.NowMs));
 

@@ -40,15 +40,15 @@ public sealed class TermGuardTests
     {
         Driver node = new Driver().Elected();
         node.KeepUp(200, 2, 3);
-        Assert.Equal(MembershipStatus.Appended, node.Change(new MemberRemoval(IdOf(3), Force: true)).Status);
+        Assert.Equal(MembershipStatus.Appended, node.Change(new MemberRemoval(N3, Force: true)).Status);
         for (int step = 0; step < 2; step++)
         {
             node.Sync();
             node.Acknowledge(2, node.Raft.LastEntry.Index);
         }
 
-        Assert.False(node.Raft.Knows(IdOf(3)));
-        ExpectUnchanged(node, MessageOf(kind, IdOf(3), node.Raft.Term + 1, 0));
+        Assert.False(node.Raft.Knows(N3));
+        ExpectUnchanged(node, MessageOf(kind, N3, node.Raft.Term + 1, 0));
     }
 
     [Theory]
@@ -144,10 +144,10 @@ public sealed class TermGuardTests
         Driver follower = new Driver().Following(3, 1);
 
         follower.Step(new TimeoutNow(IdOf(Member), follower.Id, 1));
-        Assert.Equal((RaftRole.Follower, 1L), (follower.Raft.Role, follower.Raft.Term));
+        follower.AssertRole(RaftRole.Follower, term: 1);
 
-        follower.Step(new TimeoutNow(IdOf(3), follower.Id, 1));
-        Assert.Equal((RaftRole.Candidate, 2L), (follower.Raft.Role, follower.Raft.Term));
+        follower.Step(new TimeoutNow(N3, follower.Id, 1));
+        follower.AssertRole(RaftRole.Candidate, term: 2);
     }
 
     private static void ExpectUnchanged(Driver node, Message message)
@@ -174,7 +174,7 @@ public sealed class TermGuardTests
 
     private static IEnumerable<Message> MessagesOf(NodeId from, long term, long number)
     {
-        NodeId to = IdOf(1);
+        NodeId to = N1;
         EntryId entry = number == 0 ? EntryId.Zero : new EntryId(number, Math.Min(number, term));
         return
         [

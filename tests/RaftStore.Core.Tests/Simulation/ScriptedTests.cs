@@ -34,10 +34,10 @@ public sealed class ScriptedTests
         world.Membership.Join(joiner, autoPromote: true, NodeId.None);
 
         // Thirty puts are worth several snapshots, and the entry that adds the node is still to come.
-        Assert.True(world.Within(MaxWaitMs, () => joiner.Replica is { View.Revision: > 30 and < 40, Snapshots.Installed: 0 }));
-        Assert.Equal(0, joiner.Replica!.Snapshots.Taken);
+        Assert.True(world.Within(MaxWaitMs, () => joiner.Replica is { View.Revision: > 30 and < 40, Counters.SnapshotsInstalled: 0 }));
+        Assert.Equal(0, joiner.Replica!.Counters.SnapshotsTaken);
         world.Settle();
-        Assert.True(world.Within(MaxWaitMs, () => joiner.Replica!.Snapshots.Taken > 0));
+        Assert.True(world.Within(MaxWaitMs, () => joiner.Replica!.Counters.SnapshotsTaken > 0));
     }
 
     // Defect: the node ignored the token, and the write was then refused as unauthenticated.

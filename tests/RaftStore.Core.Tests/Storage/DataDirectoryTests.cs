@@ -1,3 +1,4 @@
+using System.Text;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
@@ -12,8 +13,8 @@ public sealed class DataDirectoryTests
     private const string IdentityPath = "data/n2/identity.json";
 
     internal static NodeIdentity Identity(BootstrapPhase state = BootstrapPhase.Formed) => new(
-        new ClusterId(0x0123456789ABCDEF), new NodeId(2), "n2", state,
-        new Configuration([new Member(new NodeId(1), "n1", "127.0.0.1:7501", "http://127.0.0.1:7401"), new Member(new NodeId(2), "n2", "127.0.0.1:7502", "")]));
+        new ClusterId(0x0123456789ABCDEF), N2, "n2", state,
+        new Configuration([new Member(N1, "n1", "127.0.0.1:7501", "http://127.0.0.1:7401"), new Member(N2, "n2", "127.0.0.1:7502", "")]));
 
     private static ScriptedDisk Formed()
     {
@@ -53,9 +54,9 @@ public sealed class DataDirectoryTests
     public void WriteIdentity_NodeReplacesOneWithItsName_ReturnsIt()
     {
         ScriptedDisk disk = new();
-        Member[] voters = [new(new NodeId(1), "n1", "127.0.0.1:7501", "http://127.0.0.1:7401") { Instance = 5 },
-            new(new NodeId(2), "n2", "127.0.0.1:7502", "")];
-        Member self = new(new NodeId(4), "n2", "127.0.0.1:7502", "") { Instance = 77, AutoPromote = true, Replaces = new NodeId(2) };
+        Member[] voters = [new(N1, "n1", "127.0.0.1:7501", "http://127.0.0.1:7401") { Instance = 5 },
+            new(N2, "n2", "127.0.0.1:7502", "")];
+        Member self = new(N4, "n2", "127.0.0.1:7502", "") { Instance = 77, AutoPromote = true, Replaces = N2 };
         NodeIdentity joined = new(new ClusterId(7), self.Id, self.Name, BootstrapPhase.Formed,
             new Configuration(voters, [], [self], new NodeId(9)))
         { Instance = 77 };
@@ -150,10 +151,10 @@ public sealed class DataDirectoryTests
     public void Identity_NewerFormat_RefusedWithReason()
     {
         ScriptedDisk disk = Formed();
-        string text = System.Text.Encoding.UTF8.GetString(disk.Content(IdentityPath)).Replace("\"format\": 1", "\"format\": 2");
+        string text = Encoding.UTF8.GetString(disk.Content(IdentityPath)).Replace("\"format\": 1", "\"format\": 2");
         int end = text.IndexOf(",\n  \"crc32c\"");
-        uint crc = Crc32C.Compute(System.Text.Encoding.UTF8.GetBytes(text[..end]));
-        disk.SetContent(IdentityPath, System.Text.Encoding.UTF8.GetBytes($"{text[..end]},\n  \"crc32c\": \"{crc:x8}\"\n}}\n"));
+        uint crc = Crc32C.Compute(Encoding.UTF8.GetBytes(text[..end]));
+        disk.SetContent(IdentityPath, Encoding.UTF8.GetBytes($"{text[..end]},\n  \"crc32c\": \"{crc:x8}\"\n}}\n"));
 
         Assert.Contains("format 2", Refused(disk).Message);
     }
@@ -237,8 +238,8 @@ public sealed class DataDirectoryTests
     public void Open_JoinInterruptedBeforeTheLog_FinishesIt()
     {
         ScriptedDisk disk = new();
-        Member self = new(new NodeId(3), "n3", "127.0.0.1:7503", "") { Instance = 77 };
-        Configuration members = new(Identity().InitialMembers.Voters, [], [self], new NodeId(4));
+        Member self = new(N3, "n3", "127.0.0.1:7503", "") { Instance = 77 };
+        Configuration members = new(Identity().InitialMembers.Voters, [], [self], N4);
         using (DataDirectory directory = DataDirectory.Open(disk, Root))
         {
             directory.WriteIdentity(new NodeIdentity(new ClusterId(7), self.Id, self.Name, BootstrapPhase.Forming, members) { Instance = 77 });

@@ -48,7 +48,7 @@ public sealed class FormatTests
     public void Log_EachKindOfRecord_HasGoldenBytes()
     {
         LogDriver driver = new LogDriver().Start();
-        driver.Write(new HardState(2, new NodeId(3)), commit: 0, batches: [LogDriver.Batch(1, 1, 2, 3), LogDriver.Batch(3, 2, 1, 1)]);
+        driver.Write(new HardState(2, N3), commit: 0, batches: [LogDriver.Batch(1, 1, 2, 3), LogDriver.Batch(3, 2, 1, 1)]);
         driver.Write(truncateFrom: 3, commit: 2);
         driver.Write(resetTo: new EntryId(9, 2), commit: 9);
         byte[] segment = driver.Disk.Content("wal/0000000000000001.wal");
@@ -76,7 +76,7 @@ public sealed class FormatTests
     {
         ScriptedDisk disk = new();
         SnapshotStore store = SnapshotStore.Open(disk, "snapshots", Cluster);
-        SnapshotMetadata metadata = new(new EntryId(42, 3), 777, new Configuration([new Member(new NodeId(1), "n1", "h:1", "u")]), 0);
+        SnapshotMetadata metadata = new(new EntryId(42, 3), 777, new Configuration([new Member(N1, "n1", "h:1", "u")]), 0);
         SnapshotFile written = SnapshotStoreTests.Write(store, metadata, Encoding.ASCII.GetBytes("content"));
 
         Assert.Equal("000000000000002a-0000000000000003.snap", written.FileName);
@@ -93,7 +93,7 @@ public sealed class FormatTests
 
         using WriteAheadLog log = LogDriver.Open(disk, out RecoveredLog found, snapshot: new EntryId(9, 2));
 
-        Assert.Equal((new HardState(2, new NodeId(3)), new EntryId(9, 2), 9L), (found.HardState, found.Base, found.CommitIndex));
+        Assert.Equal((new HardState(2, N3), new EntryId(9, 2), 9L), (found.HardState, found.Base, found.CommitIndex));
         Assert.Empty(found.Batches);
     }
 
@@ -128,7 +128,7 @@ public sealed class FormatTests
         SnapshotFile latest = store.Latest!;
 
         Assert.Equal((new EntryId(42, 3), 777L), (latest.Metadata.LastIncluded, latest.Metadata.ClusterTimeMs));
-        Assert.Equal(new Member(new NodeId(1), "n1", "h:1", "u"), Assert.Single(latest.Metadata.Configuration.Voters));
+        Assert.Equal(new Member(N1, "n1", "h:1", "u"), Assert.Single(latest.Metadata.Configuration.Voters));
         Assert.Equal("content", Encoding.ASCII.GetString(SnapshotStoreTests.Read(store, latest)));
     }
 

@@ -36,7 +36,7 @@ public sealed class ExampleTests
         // Nobody listens at the first address, so the examples must fail over.
         string[] environment =
         [
-            "env", $"KVCTL_ENDPOINTS=https://127.0.0.1:1,{http.Address}", $"KVCTL_TOKEN={token.GetProperty("token").GetString()}",
+            "env", $"KVCTL_ENDPOINTS=https://127.0.0.1:1,{http.Address}", $"KVCTL_TOKEN={token.Text("token")}",
             $"SSL_CERT_FILE={cluster.Certificates!.CaFile}", $"NODE_EXTRA_CA_CERTS={cluster.Certificates.CaFile}",
         ];
         string[] lockCommand = [.. environment, .. await CommandAsync(tool, "lock", cluster.Directory)];
@@ -52,7 +52,7 @@ public sealed class ExampleTests
         Assert.DoesNotContain("got the lock", waiter.Output);
 
         JsonElement held = (await http.JsonAsync("/v1/locks/demo-job"))!.Value;
-        JsonElement revoked = await SendAsync(http, HttpMethod.Delete, $"/v1/leases/{held.GetProperty("lease").GetString()}", null);
+        JsonElement revoked = await SendAsync(http, HttpMethod.Delete, $"/v1/leases/{held.Text("lease")}", null);
         await ExitsAsync(holder, 1, "lost the lock");
         await ExitsAsync(waiter, 0, "step 1\nreleased the lock");
 

@@ -118,7 +118,7 @@ public sealed class S3BackupTests : IDisposable
         Assert.Equal(expected, await DigestAsync(again));
         Assert.InRange(peakBytes - idleBytes, long.MinValue, backupBytes / 3);
 
-        async Task<long> ResidentBytesAsync() => (await client.Maintenance.StatusAsync(new Uri(node.ClientAddress))).Memory!.UsedBytes;
+        async Task<long> ResidentBytesAsync() => (await client.Maintenance.StatusAsync(node.ClientUrl)).Memory!.UsedBytes;
     }
 
     [Theory]
@@ -383,7 +383,7 @@ public sealed class S3BackupTests : IDisposable
     private static string[] Flags(S3Server s3) => ["--backup-to", Target, "--backup-s3-endpoint", s3.Endpoint, "--backup-archive-interval", "200ms"];
 
     private static RaftStoreClient Connect(IEnumerable<TestNode> nodes) =>
-        new(new RaftStoreClientOptions { Endpoints = [.. nodes.Select(node => new Uri(node.ClientAddress))], Timeout = TimeSpan.FromSeconds(20) });
+        new(new RaftStoreClientOptions { Endpoints = [.. nodes.Select(node => node.ClientUrl)], Timeout = TimeSpan.FromSeconds(20) });
 
     private static Task<string> KvctlAsync(params string[] arguments) => Programs.RunAsync([.. Programs.Kvctl, "backup", .. arguments]);
 
@@ -451,7 +451,7 @@ public sealed class S3BackupTests : IDisposable
         foreach (TestNode node in cluster.Nodes.Where(node => node.IsRunning))
         {
             await cluster.HoldsAsync($"{node.Name} reports the backups",
-                async () => holds(await client.Maintenance.BackupsAsync(new Uri(node.ClientAddress))));
+                async () => holds(await client.Maintenance.BackupsAsync(node.ClientUrl)));
         }
     }
 

@@ -62,7 +62,7 @@ public sealed class MirrorTests(ITestOutputHelper output)
         const int Keys = 200_000;
         using Cell from = await Cell.StartAsync(1, "--max-memory", "512MiB");
         using Cell to = await Cell.StartAsync();
-        long lease = (await from.Client.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 3600 })).Id;
+        long lease = await from.Client.GrantAsync(3600);
         foreach (int[] some in Enumerable.Range(0, Keys).Chunk(20_000))
         {
             await from.WriteAsync(some.Select(i => Cell.Put($"p/k/{i:000000}", "v", i % 2 == 0 ? lease : 0)));
@@ -117,7 +117,7 @@ public sealed class MirrorTests(ITestOutputHelper output)
             await Eventually.HoldsAsync("a part is copied", async () => await to.CountAsync("bank/") > Keys / 10, () => killed.Output);
         }
 
-        Assert.InRange((await to.StatusAsync("bank/")).GetProperty("keysLeft").GetInt64(), 1, Keys * 0.91);
+        Assert.InRange((await to.StatusAsync("bank/")).Number("keysLeft"), 1, Keys * 0.91);
         Assert.Equal(3, (await Programs.TryRunAsync([.. Programs.Kvctl, "mirror", "promote", "--endpoints", to.Endpoints, "--prefix", "bank/"])).Code);
         long resumedAt = await from.RevisionAsync();
         using ServerProcess mirror = ServerProcess.StartProgram(to.Mirror(from, "bank/"));
@@ -143,7 +143,7 @@ public sealed class MirrorTests(ITestOutputHelper output)
         await from.WriteAsync(Cell.Put("p/gone", "1"), Cell.Put("p/long", new string('v', 100_000)));
         using (ServerProcess waiting = ServerProcess.StartProgram(to.Mirror(from, "p/")))
         {
-            await Eventually.HoldsAsync("the quota is reported", () => waiting.Output.Contains("retrying"), () => waiting.Output);
+            await waiting.PrintsAsync("retrying");
             await Programs.RunAsync([.. Programs.Kvctl, "settings", "set", "quotaBytes=1GiB", "--endpoints", to.Endpoints]);
             await to.VerifyAsync(from, "p/", waiting);
         }
@@ -158,9 +158,9 @@ public sealed class MirrorTests(ITestOutputHelper output)
         await Eventually.HoldsAsync("the history is dropped", async () =>
         {
             using var watch = from.Client.Open(EtcdMethods.Watch);
-            await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("p/gone"), StartRevision = 3 } });
-            await NextAsync(watch);
-            return (await NextAsync(watch)).Canceled;
+            await watch.CreateAsync(new WatchCreateRequest { Key = Bytes("p/gone"), StartRevision = 3 });
+            await watch.NextAsync();
+            return (await watch.NextAsync()).Canceled;
         });
         (int code, string refusal) = await Programs.TryRunAsync(to.Mirror(from, "p/"));
         Assert.True(code == 3 && refusal.Contains("--allow-split") && await to.CountAsync("p/") == 2, refusal);
@@ -169,7 +169,7 @@ public sealed class MirrorTests(ITestOutputHelper output)
 
         await to.Client.PutAsync("p/foreign", "1");
         Assert.Equal(3, await mirror.ExitCodeAsync());
-        Assert.Equal("diverged", (await to.StatusAsync("p/")).GetProperty("state").GetString());
+        Assert.Equal("diverged", (await to.StatusAsync("p/")).Text("state"));
         Assert.Equal(6, (await Programs.TryRunAsync(to.Mirror(from, "p/", "verify"))).Code);
     }
 

@@ -56,7 +56,7 @@ public sealed class ProcedureTests : IDisposable
         await primary.Client.PutAsync("k/1", "mirrored");
         using ServerProcess mirror = ServerProcess.StartProgram(Shell(Blocks("## Start the mirror")[0]));
         await standby.VerifyAsync(primary, "", mirror);
-        await primary.Client.PutAsync("leased", "1", (await primary.Client.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 4 })).Id);
+        await primary.Client.PutAsync("leased", "1", await primary.Client.GrantAsync(4));
         await Eventually.HoldsAsync("the leased key is mirrored", async () => await standby.CountAsync("leased") == 1);
 
         // The mirror sleeps through the loss and the promotion.

@@ -24,9 +24,9 @@ public sealed class BrowserTests
         await SendAsync(node, "PUT /v1/auth/users/ada", """{"password":"p","roles":["root"]}""");
         await SendAsync(node, "POST /v1/auth/enable");
         using HttpClient root = ClientOf(node, "root"), ada = ClientOf(node, "ada");
-        (await root.PutAsync("/v1/kv/color", new StringContent("red"))).EnsureSuccessStatusCode();
+        (await root.PutAsync("/v1/kv/color", "red")).EnsureSuccessStatusCode();
         (await root.DeleteAsync("/v1/kv/color")).EnsureSuccessStatusCode();
-        (await ada.PutAsync("/v1/kv/color", new StringContent("blue"))).EnsureSuccessStatusCode();
+        (await ada.PutAsync("/v1/kv/color", "blue")).EnsureSuccessStatusCode();
         await using Browser browser = await Browser.OpenAsync(node);
         await LogInAsync(browser, "root", "p");
 
@@ -48,7 +48,7 @@ public sealed class BrowserTests
         await cluster.PutAsync(leader, "config/web", """{"replicas": 5, "image": "web:1"}""");
         await cluster.PutAsync(leader, "images/logo", new string('x', 500_000));
         await SendAsync(leader, "POST /v1/locks/backup", """{"ttl":"10m","owner":"host-7:4711:5f3a9c1e0b7d2468"}""");
-        using HttpClient waiter = new() { BaseAddress = new Uri(followers[0].ClientAddress), Timeout = TimeSpan.FromMinutes(10) };
+        using HttpClient waiter = new() { BaseAddress = followers[0].ClientUrl, Timeout = TimeSpan.FromMinutes(10) };
         _ = waiter.PostAsync("/v1/locks/backup", new StringContent("""{"ttl":"10m","wait":"10m","owner":"host-8"}""", Encoding.UTF8, "application/json"));
         await using Browser browser = await Browser.OpenAsync(followers[0]);
 
@@ -115,7 +115,7 @@ public sealed class BrowserTests
         await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
 
         // A member with a slow disk still responds to the leader.
-        TestNode slow = (await cluster.FollowersAsync())[0];
+        TestNode slow = await cluster.FollowerAsync();
         await SendAsync(slow, "POST /v1/faults", """{"stallLogMs":5000}""");
         await cluster.HoldsAsync("the page shows the lag", async () => await cluster.PutAsync(await cluster.LeaderAsync(), "a", "1") is not null
             && (await browser.Card("Topology").GetByLabel($"{slow.Name}, follower, lagging").CountAsync()) == 1);
@@ -215,7 +215,7 @@ public sealed class BrowserTests
         await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("000000 00 ff 0d 0a 41 ....A");
         IDownload download = await browser.Page.RunAndWaitForDownloadAsync(() => browser.Button("Download").ClickAsync());
         Assert.Equal([0, 0xff, 0x0d, 0x0a, 0x41], await File.ReadAllBytesAsync(await download.PathAsync()));
-        Assert.Equal("AP8NCkE=", (await node.Http.JsonAsync("/v1/kv?prefix64=YmluLwD_"))!.Value.GetProperty("items")[0].GetProperty("value").GetString());
+        Assert.Equal("AP8NCkE=", (await node.Http.JsonAsync("/v1/kv?prefix64=YmluLwD_"))!.Value.GetProperty("items")[0].Text("value"));
 
         await browser.Page.Keyboard.PressAsync("/");
         await Expect(browser.Field("Prefix")).ToBeFocusedAsync();
@@ -292,7 +292,7 @@ public sealed class BrowserTests
     {
         using TestCluster cluster = await TestCluster.StartAsync(1);
         TestNode node = cluster.Nodes[0];
-        await Task.WhenAll(Enumerable.Range(0, 25).Select(i => cluster.PutAsync(node, $"old/{i}", "1")));
+        await Concurrently.RunAsync(25, i => cluster.PutAsync(node, $"old/{i}", "1"));
         await using Browser browser = await Browser.OpenAsync(node);
         await browser.FollowAsync("Changes");
         ILocator rows = browser.Card("Changes").Locator(".feed > li");
@@ -458,7 +458,7 @@ public sealed class BrowserTests
         string target = Path.Combine(cluster.Directory, "backups");
         cluster.Nodes.ToList().ForEach(node => node.Start(["env", $"RAFTSTORE_BACKUP_TO={target}"]));
         await cluster.AllReadyAsync();
-        TestNode follower = (await cluster.FollowersAsync())[0];
+        TestNode follower = await cluster.FollowerAsync();
         await using Browser browser = await Browser.OpenAsync(follower);
 
         await browser.FollowAsync("Backups");
@@ -481,7 +481,7 @@ public sealed class BrowserTests
 
     private static HttpClient ClientOf(TestNode node, string user) => new()
     {
-        BaseAddress = new Uri(node.ClientAddress),
+        BaseAddress = node.ClientUrl,
         DefaultRequestHeaders = { Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(user + ":p"))) },
     };
 

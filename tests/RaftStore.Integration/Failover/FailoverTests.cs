@@ -55,7 +55,7 @@ public sealed class FailoverTests : IDisposable
     {
         TestCluster cluster = await StartAsync(3, hasProxies: false, LongTimeouts);
         TestNode leader = await cluster.LeaderAsync();
-        Assert.Equal(200, (await leader.Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/held", """{"ttl":"5m"}""")).Status);
+        await leader.Http.ExpectOkAsync(HttpMethod.Post, "/v1/locks/held", """{"ttl":"5m"}""");
         IReadOnlyList<TestNode> followers = await cluster.FollowersAsync();
 
         await WriteDuringAsync(cluster, followers, async () =>
@@ -63,11 +63,11 @@ public sealed class FailoverTests : IDisposable
             Task failover = FailOverAsync();
             await Task.WhenAll(followers.Select(async node =>
             {
-                using EtcdCaller etcd = new(new Uri(node.ClientAddress));
+                using EtcdCaller etcd = new(node.ClientUrl);
                 await Task.WhenAll(
                     RepeatAsync(() => etcd.CallAsync(EtcdMethods.Range, new() { Key = "k"u8.ToArray(), Serializable = true }, [new("hasleader", "true")])),
                     RepeatAsync(async () => Assert.Equal(ServingStatus.Serving, (await etcd.CallAsync(EtcdMethods.HealthCheck, new())).Status)),
-                    RepeatAsync(async () => Assert.Equal(200, (await node.Http.SendJsonAsync(HttpMethod.Get, "/health", null)).Status)),
+                    RepeatAsync(async () => await node.Http.ExpectOkAsync(HttpMethod.Get, "/health")),
                     RepeatAsync(async () =>
                         Assert.Equal(409, (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/held", """{"wait":"10ms"}""")).Status)));
             }));
@@ -140,7 +140,7 @@ public sealed class FailoverTests : IDisposable
                     }
                     else
                     {
-                        Assert.Equal(200, (await pair[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/faults", $$"""{"reset":["{{pair[1].Name}}"]}""")).Status);
+                        await pair[0].Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", $$"""{"reset":["{{pair[1].Name}}"]}""");
                     }
                 }
             });

@@ -45,7 +45,7 @@ internal static class Attacks
 
     private static async Task CreateAsync(HostileClient client, AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call, WatchCreateRequest request)
     {
-        await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request });
+        await call.CreateAsync(request);
         if (!await call.ResponseStream.MoveNext(client.Over) || call.ResponseStream.Current.Canceled)
         {
             throw new RpcException(new Status(StatusCode.ResourceExhausted, "The watch was refused."));

@@ -60,7 +60,7 @@ internal sealed class HostileClient : IDisposable
     }
 
     /// <summary>Runs a step this many times, or until the round is over.</summary>
-    public Task RepeatAsync(int times, int atOnce, Func<int, Task> step) => Task.WhenAll(Enumerable.Range(0, atOnce).Select(async first =>
+    public Task RepeatAsync(int times, int atOnce, Func<int, Task> step) => Concurrently.RunAsync(atOnce, async first =>
     {
         for (long index = first; index < times && !Over.IsCancellationRequested; index += atOnce)
         {
@@ -76,7 +76,7 @@ internal sealed class HostileClient : IDisposable
                 await Eventually.PassAsync(TimeSpan.FromMilliseconds(50));
             }
         }
-    }));
+    });
 
     /// <summary>Makes the kernel drop every packet for the open connections, as if their machine had lost power.</summary>
     public unsafe void Vanish()

@@ -48,7 +48,7 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
         using AccountClient client = cluster.Connect(node, token, cancel: CancellationToken.None);
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch = client.Open(EtcdMethods.Watch);
         await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes(key) } }, over);
-        Assert.True((await NextAsync(watch)).Created);
+        Assert.True((await watch.NextAsync()).Created);
         bool isWatching = true;
         for (int count = 0; !over.IsCancellationRequested; count++)
         {
@@ -73,7 +73,7 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
             {
                 for (WatchResponse? next = null; next?.Events?.Any(change => Text(change.Kv!.Value) == value) != true;)
                 {
-                    next = await NextAsync(watch);
+                    next = await watch.NextAsync();
                     Assert.False(next.Canceled, $"It was cancelled: {next}");
                 }
             }

@@ -191,7 +191,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     private async Task<int> WriteDuringAsync(ControlPlane plane, string prefix, Func<Task> disturb)
     {
         Task disturbance = Task.Run(disturb);
-        (string Name, HttpStatusCode Status)[] writes = [.. (await Task.WhenAll(Enumerable.Range(0, 4).Select(WriteAsync))).SelectMany(some => some)];
+        (string Name, HttpStatusCode Status)[] writes = [.. (await Concurrently.RunAsync(4, WriteAsync)).SelectMany(some => some)];
         await disturbance;
 
         Assert.Empty(writes.Where(write => write.Status == HttpStatusCode.Created).Select(write => write.Name).Except(await plane.ListAsync(ConfigMaps)));

@@ -32,14 +32,14 @@ internal sealed class Prometheus : IDisposable
 
     /// <summary>True if the query returns at least one number other than NaN.</summary>
     public async Task<bool> HasDataAsync(string query) => await _http.JsonAsync($"/api/v1/query?query={Uri.EscapeDataString(query)}") is { } response
-        && response.GetProperty("data").GetProperty("result").EnumerateArray().Any(series => series.GetProperty("value")[1].GetString() != "NaN");
+        && response.GetProperty("data").Items("result").Any(series => series.GetProperty("value")[1].GetString() != "NaN");
 
     /// <summary>Waits until a query returns data.</summary>
     public Task ReturnsDataAsync(string query) => Eventually.HoldsAsync($"{query} returns data", () => HasDataAsync(query), () => _process.Output);
 
     /// <summary>The alert rules, with their <c>name</c>, <c>query</c>, <c>state</c> and <c>health</c>.</summary>
     public async Task<JsonElement[]> RulesAsync() =>
-        [.. (await _http.JsonAsync("/api/v1/rules"))!.Value.GetProperty("data").GetProperty("groups")[0].GetProperty("rules").EnumerateArray()];
+        [.. (await _http.JsonAsync("/api/v1/rules"))!.Value.GetProperty("data").GetProperty("groups")[0].Items("rules")];
 
     public void Dispose()
     {

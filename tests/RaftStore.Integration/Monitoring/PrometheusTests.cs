@@ -49,7 +49,7 @@ public sealed class PrometheusTests(ITestOutputHelper output)
 
         // Some queries have data only while there is a leader, and others only after errors.
         TestNode survivor = await cluster.LeaderAsync();
-        using EtcdCaller etcd = new(new Uri(survivor.ClientAddress), lifetimeMinutes: 10);
+        using EtcdCaller etcd = new(survivor.ClientUrl, lifetimeMinutes: 10);
         List<string> queries = [.. DashboardQueries(), .. (await prometheus.RulesAsync()).SelectMany(SelectorsOf).Distinct(), .. EtcdQueries];
         int count = queries.Count;
         await prometheus.ReturnsDataAsync("raftstore_backup_last_success_timestamp_seconds > 0");
@@ -60,7 +60,7 @@ public sealed class PrometheusTests(ITestOutputHelper output)
         await cluster.HoldsAsync("the alert for a lost quorum fires", () => RequestAndQueryAsync(QuorumLost));
 
         Assert.True(queries.Count == 0, $"These queries never returned data:\n{string.Join('\n', queries)}");
-        Assert.All(await prometheus.RulesAsync(), rule => Assert.Equal("ok", rule.GetProperty("health").GetString()));
+        Assert.All(await prometheus.RulesAsync(), rule => Assert.Equal("ok", rule.Text("health")));
         Assert.True(await prometheus.HasDataAsync("ALERTS{alertname=\"RaftStoreMembersDown\"}"));
         await CheckMetricsAsync(cluster, survivor);
         await StartAsync(cluster);
@@ -106,12 +106,12 @@ public sealed class PrometheusTests(ITestOutputHelper output)
 
     /// <summary>The queries of all panels, with the variables that Grafana would fill in.</summary>
     private static IEnumerable<string> DashboardQueries() => JsonElement.Parse(Repository.Read("deploy/monitoring/grafana-dashboard.json"))
-        .GetProperty("panels").EnumerateArray().Where(panel => panel.GetProperty("type").GetString() != "row")
-        .SelectMany(panel => panel.GetProperty("targets").EnumerateArray())
-        .Select(target => target.GetProperty("expr").GetString()!)
+        .Items("panels").Where(panel => panel.Text("type") != "row")
+        .SelectMany(panel => panel.Items("targets"))
+        .Select(target => target.Text("expr")!)
         .Select(query => query.Replace("$namespace", ".*").Replace("$job", Prometheus.Job).Replace("$__rate_interval", "1m"));
 
     /// <summary>A whole rule returns data only during its fault, which promtool tests. Its selectors must match real series.</summary>
     private static IEnumerable<string> SelectorsOf(JsonElement rule) =>
-        Regex.Matches(rule.GetProperty("query").GetString()!, @"raftstore_\w+(\{[^}]*\})?").Select(match => match.Value);
+        Regex.Matches(rule.Text("query")!, @"raftstore_\w+(\{[^}]*\})?").Select(match => match.Value);
 }

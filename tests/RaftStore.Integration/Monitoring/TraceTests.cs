@@ -18,9 +18,9 @@ public sealed class TraceTests
         }
 
         await cluster.AllReadyAsync();
-        (TestNode leader, TestNode follower) = (await cluster.LeaderAsync(), (await cluster.FollowersAsync())[0]);
+        (TestNode leader, TestNode follower) = (await cluster.LeaderAsync(), await cluster.FollowerAsync());
         using HttpClient http = new();
-        using EtcdCaller etcd = new(new Uri(follower.ClientAddress));
+        using EtcdCaller etcd = new(follower.ClientUrl);
         (string warmUp, string overHttp, string overGrpc) = (NewTraceId(), NewTraceId(), NewTraceId());
 
         // The follower sends trace contexts only once it knows that the leader accepts them.
@@ -32,7 +32,7 @@ public sealed class TraceTests
         await cluster.PutAsync(follower, "not-sampled", "1");
         await PutOverGrpcAsync(overGrpc);
         http.DefaultRequestHeaders.Add("traceparent", $"00-{overHttp}-{ClientSpan}-01");
-        (await http.PutAsync($"{follower.ClientAddress}/v1/kv/secret", new StringContent("secret"))).EnsureSuccessStatusCode();
+        (await http.PutAsync($"{follower.ClientAddress}/v1/kv/secret", "secret")).EnsureSuccessStatusCode();
 
         // A node sends its remaining spans when it stops.
         Assert.All(await Task.WhenAll(cluster.Nodes.Select(node => node.StopAsync())), exitCode => Assert.Equal(0, exitCode));

@@ -44,7 +44,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         string result = check.Output.Split('\n').Single(line => line.StartsWith('{'));
         JsonElement summary = JsonSerializer.Deserialize<JsonElement>(result);
         output.WriteLine($"{result}\nThe longest time without an acknowledged write: {summary.GetProperty("longestWithoutWriteMs")} ms");
-        Assert.True(summary.GetProperty("verdict").GetString() == "linearizable", check.Output);
+        Assert.True(summary.Text("verdict") == "linearizable", check.Output);
     }
 
     [Fact]

@@ -7,7 +7,7 @@ namespace RaftStore.Integration.Vault;
 /// <summary>Vault 2.0.1 moves from Consul 1.7.3 as <c>docs/from-consul.md</c> says.</summary>
 public sealed class VaultTests : IDisposable
 {
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-vault-");
+    private readonly TempDirectory _directory = new();
     private readonly List<ServerProcess> _processes = [];
 
     private string Logs => string.Join("\n\n", _processes.Select(process => string.Join('\n', process.Output.Split('\n').TakeLast(20))));
@@ -15,7 +15,7 @@ public sealed class VaultTests : IDisposable
     public void Dispose()
     {
         _processes.ForEach(process => process.Dispose());
-        _directory.Delete(recursive: true);
+        _directory.Dispose();
     }
 
     [Fact]
@@ -107,7 +107,7 @@ public sealed class VaultTests : IDisposable
 
     private async Task<string> WriteAsync(string text)
     {
-        string path = Path.Combine(_directory.FullName, Guid.NewGuid().ToString("N"));
+        string path = _directory.PathOf(Guid.NewGuid().ToString("N"));
         await File.WriteAllTextAsync(path, text);
         return path;
     }

@@ -21,7 +21,7 @@ public sealed class ZoneTests(ITestOutputHelper output)
         (int leader, long term) = await cluster.LeaderAsync();
         int[] followers = [.. cluster.Nodes.Except([leader])];
         using CancellationTokenSource stop = new();
-        Task<int[]> failures = Task.WhenAll(Enumerable.Range(0, writers).Select(writer => WriteAsync(cluster, 1 + (writer % 3), stop.Token)));
+        Task<int[]> failures = Concurrently.RunAsync(writers, writer => WriteAsync(cluster, 1 + (writer % 3), stop.Token));
         await Eventually.PassAsync(TimeSpan.FromSeconds(5));
         double normalMs = await PutAtFollowersMsAsync();
 
@@ -77,7 +77,7 @@ public sealed class ZoneTests(ITestOutputHelper output)
         (int leader, _) = await cluster.LeaderAsync();
         double roundTripMs = await cluster.RoundTripMsAsync(leader, leader == 5 ? 1 : 5);
         double putMs = await MedianMsAsync(101, () => cluster.PutAsync(leader));
-        double busyMs = (await Task.WhenAll(Enumerable.Range(0, 16).Select(_ => MedianMsAsync(101, () => cluster.PutAsync(leader))))).Average();
+        double busyMs = (await Concurrently.RunAsync(16, _ => MedianMsAsync(101, () => cluster.PutAsync(leader)))).Average();
 
         output.WriteLine($"Round trip {roundTripMs:F1} ms. A put at the leader took {putMs:F1} ms with 1 client, and {busyMs:F1} ms with 16.");
         Assert.InRange(putMs, 0.9 * roundTripMs, 1.2 * roundTripMs);
@@ -115,7 +115,7 @@ public sealed class ZoneTests(ITestOutputHelper output)
         using WideAreaCluster cluster = await StartAsync((_, _) => 0, ThreeNodes);
         (int, long) before = await cluster.LeaderAsync();
         using CancellationTokenSource stop = new(TimeSpan.FromSeconds(seconds));
-        Task writers = Task.WhenAll(Enumerable.Range(0, 64).Select(writer => WriteAsync(cluster, 1 + (writer % 3), stop.Token)));
+        Task writers = Concurrently.RunAsync(64, writer => WriteAsync(cluster, 1 + (writer % 3), stop.Token));
         for (int hog = 0; hog < 4 * Environment.ProcessorCount; hog++)
         {
             cluster.Network.Start(PodNetwork.Outside, "sh", "-c", "while :; do :; done");

@@ -74,10 +74,11 @@ public sealed class BoundaryTests
         await using TestServer server = await TestServer.StartReadyAsync(("rate-limit", "3"));
         int claimed = 0;
 
-        await TestServer.UntilAsync(
+        await Eventually.HoldsAsync(
+            "eight requests at once exceed three a second, whoever they say they are from",
             async () =>
             {
-                HttpResponseMessage[] responses = await Task.WhenAll(Enumerable.Range(0, 8).Select(async _ =>
+                HttpResponseMessage[] responses = await Concurrently.RunAsync(8, async _ =>
                 {
                     string address = $"10.0.{Interlocked.Increment(ref claimed) / 250}.{claimed % 250}";
                     using HttpRequestMessage request = new(HttpMethod.Put, "/v1/kv/x") { Content = new StringContent("x") };
@@ -85,10 +86,9 @@ public sealed class BoundaryTests
                     request.Headers.Add("X-Real-IP", address);
                     request.Headers.Add("Forwarded", $"for={address}");
                     return await server.Client.SendAsync(request);
-                }));
+                });
                 return Array.Exists(responses, response => response.StatusCode == HttpStatusCode.TooManyRequests);
-            },
-            "eight requests at once exceed three a second, whoever they say they are from");
+            });
     }
 
     [Fact]
@@ -127,12 +127,12 @@ public sealed class BoundaryTests
                 for (int round = 0; round < 2; round++)
                 {
                     using HttpResponseMessage put = await server.Client.PutAsync($"/v1/kv?key64={key64}", new ByteArrayContent(new byte[10_000]));
-                    Assert.True(put.IsSuccessStatusCode, await put.Content.ReadAsStringAsync());
+                    await put.AssertSuccessAsync();
                 }
             }
 
-            await TestServer.UntilAsync(() => Directory.GetFiles(Path.Combine(data, "snapshots"), "*.snap").Length > 0,
-                "a snapshot holds the keys too");
+            await Eventually.HoldsAsync("a snapshot holds the keys too",
+                () => Directory.GetFiles(Path.Combine(data, "snapshots"), "*.snap").Length > 0);
 
             string[] files = [.. Directory.EnumerateFileSystemEntries(parent.FullName, "*", SearchOption.AllDirectories)
                 .Select(path => Path.GetRelativePath(parent.FullName, path))];

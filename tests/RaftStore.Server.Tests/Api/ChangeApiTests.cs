@@ -45,11 +45,11 @@ public sealed class ChangeApiTests : IAsyncLifetime
         _server.Client.DefaultRequestHeaders.Add("Prefer", "author");
         using HttpResponseMessage response = await SendAsync("GET /v1/kv/app/own/k");
 
-        DateTimeOffset time = DateTimeOffset.Parse(response.Headers.GetValues("RaftStore-Time").Single(), null);
+        DateTimeOffset time = DateTimeOffset.Parse(response.Header("RaftStore-Time"), null);
         Assert.InRange(time, before.AddSeconds(-1), after.AddSeconds(1));
         Assert.InRange(plain.Content.Headers.LastModified!.Value, time.AddSeconds(-2), plain.Headers.Date!.Value);
         Assert.False(plain.Headers.Contains("RaftStore-Author"));
-        Assert.Equal(("user:ada", $"\"{revision}\""), (response.Headers.GetValues("RaftStore-Author").Single(), response.Headers.ETag?.Tag));
+        Assert.Equal(("user:ada", $"\"{revision}\""), (response.Header("RaftStore-Author"), response.Headers.ETag?.Tag));
 
         // With Last-Modified alone, a browser or a proxy may serve the value again without asking.
         Assert.True(plain.Headers.CacheControl?.NoCache);
@@ -68,7 +68,7 @@ public sealed class ChangeApiTests : IAsyncLifetime
         await PutAsync("k", "1");
         using HttpResponseMessage response = await SendAsync("GET /v1/kv/k");
 
-        Assert.True(DateTimeOffset.Parse(response.Headers.GetValues("RaftStore-Time").Single(), null) > tomorrow.AddHours(-1));
+        Assert.True(DateTimeOffset.Parse(response.Header("RaftStore-Time"), null) > tomorrow.AddHours(-1));
         Assert.Equal(response.Headers.Date, response.Content.Headers.LastModified);
     }
 
@@ -77,7 +77,7 @@ public sealed class ChangeApiTests : IAsyncLifetime
     {
         await DoneAsync("POST /v3/kv/put", """{"key":"YXBwL293bi9r","value":"MQ=="}""", Ada);
         await PutAsync("app/short?ttl=1s", "1");
-        await TestServer.UntilAsync(async () => !(await SendAsync("GET /v1/kv/app/short")).IsSuccessStatusCode, "the lease expires");
+        await Eventually.HoldsAsync("the lease expires", async () => !(await SendAsync("GET /v1/kv/app/short")).IsSuccessStatusCode);
         await DoneAsync("DELETE /v1/kv?prefix=app/");
 
         ChangeLogResponse log = await GetAsync<ChangeLogResponse>("/v1/changes");

@@ -12,7 +12,7 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Cluster_OneMember_DescribesIt()
     {
-        JsonObject cluster = await OneNode.JsonAsync(await node.Client.GetAsync("/v1/cluster"));
+        JsonObject cluster = await node.Client.GetAsync("/v1/cluster").JsonAsync();
 
         Assert.Equal(["clusterId", "leader", "term", "commitIndex", "members"], cluster.Select(member => member.Key));
         Assert.Matches("^[0-9a-f]{16}$", (string)cluster["clusterId"]!);
@@ -29,7 +29,7 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
     public async Task ClusterHeader_OfAnotherCluster_Is421()
     {
         string key = OneNode.Key();
-        string id = (string)(await OneNode.JsonAsync(await node.Client.GetAsync("/v1/cluster")))["clusterId"]!;
+        string id = (string)(await node.Client.GetAsync("/v1/cluster").JsonAsync())["clusterId"]!;
 
         RawResponse refused = await PutAsync("00000000000000aa");
         Assert.Contains(id, ProblemAssert.Is(ProblemType.WrongCluster, refused, isWrite: true));
@@ -48,7 +48,7 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
     {
         long revision = await node.PutAsync(OneNode.Key(), "x");
 
-        JsonObject status = await OneNode.JsonAsync(await node.Client.GetAsync("/v1/status"));
+        JsonObject status = await node.Client.GetAsync("/v1/status").JsonAsync();
 
         Assert.Equal(("1", "solo", "running", "leader", "solo"),
             ((string?)status["id"], (string?)status["name"], (string?)status["phase"], (string?)status["role"], (string?)status["leader"]));
@@ -79,9 +79,9 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
             await Task.WhenAll(some.Select(number => node.PutAsync($"{prefix}{number}", "")));
         }
 
-        JsonObject status = await OneNode.JsonAsync(await node.Client.GetAsync("/v1/status"));
+        JsonObject status = await node.Client.GetAsync("/v1/status").JsonAsync();
         long index = (long)status["stateHash"]!["index"]!;
-        JsonObject same = await OneNode.JsonAsync(await node.Client.GetAsync($"/v1/status?at={index}"));
+        JsonObject same = await node.Client.GetAsync($"/v1/status?at={index}").JsonAsync();
 
         Assert.True(index > 0 && index % 1000 == 0);
         Assert.Matches("^[0-9a-f]{32}$", (string)status["stateHash"]!["hash"]!);

@@ -57,7 +57,7 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
     [InlineData("GET", "/ui/proxy/example.org/v1/status", "member-not-found")]
     [InlineData("POST", "/ui/proxy/1/v1/faults", "unsupported-media-type")]
     public async Task Proxy_AnythingButAMembersOwnEndpoints_IsRefused(string method, string target, string type) =>
-        await ProblemAssert.IsAsync(ProblemType.All.Single(known => known.Name == type), await node.SendAsync(new HttpMethod(method), target));
+        await ProblemAssert.IsAsync(ProblemAssert.Types.Single(known => known.Name == type), await node.SendAsync(new HttpMethod(method), target));
 
     [Theory]
     [InlineData("optional")]
@@ -142,7 +142,7 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
     private static async Task<HttpClient> ConnectAsync(TestServer server, RaftStoreTestCertificates ca, string user)
     {
         HttpClient client = new(new SocketsHttpHandler { SslOptions = ca.ClientOptions(user) }) { BaseAddress = server.BaseAddress };
-        await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+        await Eventually.HoldsAsync("the node is ready", async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode);
         return client;
     }
 

@@ -24,7 +24,7 @@ public sealed class DivergenceApiTests
             Assert.True((bool)divergence["hasMajority"]!);
             await ProblemAssert.IsAsync(ProblemType.Diverged, await wrong.Client.GetAsync("/v1/kv/a"));
             await ProblemAssert.IsAsync(ProblemType.Diverged, await wrong.Client.GetAsync("/v1/kv/a?consistency=stale"));
-            await ProblemAssert.IsAsync(ProblemType.Diverged, await wrong.Client.PutAsync("/v1/kv/a", new StringContent("3")));
+            await ProblemAssert.IsAsync(ProblemType.Diverged, await wrong.Client.PutAsync("/v1/kv/a", "3"));
             await ProblemAssert.IsAsync(ProblemType.Diverged, await wrong.Client.GetAsync("/v1/snapshot"));
             await ProblemAssert.IsAsync(ProblemType.Diverged, await wrong.Client.GetAsync("/v1/cluster/settings"));
             Assert.Contains("state", await ProblemAssert.IsAsync(ProblemType.NotReady, await wrong.Client.GetAsync("/readyz")));
@@ -73,9 +73,9 @@ public sealed class DivergenceApiTests
                 await right.DisposeAsync();
             }
 
-            await TestServer.UntilAsync(
-                async () => await ProblemNameAsync(await all[1].Client.PostAsync("/v1/cluster/members/n2/repair", null)) == ProblemType.NoLeader.Name,
-                    "the lost leader is missed");
+            await Eventually.HoldsAsync(
+                "the lost leader is missed",
+                    async () => await ProblemNameAsync(await all[1].Client.PostAsync("/v1/cluster/members/n2/repair", null)) == ProblemType.NoLeader.Name);
             Assert.Equal("quarantined", (string?)(await StatusAsync(all[1]))["phase"]);
         }
         finally
@@ -99,11 +99,11 @@ public sealed class DivergenceApiTests
 
     private static async Task QuarantineAsync(TestServer[] all, TestServer wrong)
     {
-        await TestServer.UntilAsync(async () => (await all[0].Client.PutAsync("/v1/kv/a", new StringContent("1"))).IsSuccessStatusCode, "it is written");
-        await TestServer.UntilAsync(async () => (await wrong.Client.GetAsync("/v1/kv/a?consistency=stale")).IsSuccessStatusCode, "it has the key");
+        await Eventually.HoldsAsync("it is written", async () => (await all[0].Client.PutAsync("/v1/kv/a", "1")).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("it has the key", async () => (await wrong.Client.GetAsync("/v1/kv/a?consistency=stale")).IsSuccessStatusCode);
         Corrupt(wrong);
-        await TestServer.UntilAsync(async () => (await all[0].Client.PutAsync("/v1/kv/a", new StringContent("2"))).IsSuccessStatusCode, "it is written again");
-        await TestServer.UntilAsync(async () => (string?)(await StatusAsync(wrong))["phase"] == "quarantined", "the wrong node is quarantined");
+        await Eventually.HoldsAsync("it is written again", async () => (await all[0].Client.PutAsync("/v1/kv/a", "2")).IsSuccessStatusCode);
+        await Eventually.HoldsAsync("the wrong node is quarantined", async () => (string?)(await StatusAsync(wrong))["phase"] == "quarantined");
     }
 
     private static async Task AssertRefusalsAsync(TestServer right, TestServer wrong)
@@ -122,15 +122,15 @@ public sealed class DivergenceApiTests
     private static async Task<JsonObject> RepairAsync(TestServer asked, string member)
     {
         JsonObject? done = null;
-        await TestServer.UntilAsync(
+        await Eventually.HoldsAsync(
+            $"{member} is repaired",
             async () =>
             {
                 HttpResponseMessage response = await asked.Client.PostAsync($"/v1/cluster/members/{member}/repair", null);
                 Assert.Contains((int)response.StatusCode, (int[])[200, 202, 504]);
-                done = JsonNode.Parse(await response.Content.ReadAsStringAsync())!.AsObject();
+                done = await response.JsonAsync();
                 return (int)response.StatusCode == 200;
-            },
-            $"{member} is repaired");
+            });
         return done!;
     }
 

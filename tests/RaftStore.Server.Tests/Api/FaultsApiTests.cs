@@ -31,7 +31,7 @@ public sealed class FaultsApiTests
         Assert.Equal(None.Replace("\"stallLogMs\":0,\"tickFactor\":1,", "\"stallLogMs\":30,\"tickFactor\":1.25,"),
             await set.Content.ReadAsStringAsync());
         Assert.Equal(await set.Content.ReadAsStringAsync(), await server.Client.GetStringAsync(Path));
-        Assert.Equal(HttpStatusCode.OK, (await server.Client.PutAsync("/v1/kv/slow", new StringContent("x"))).StatusCode);
+        Assert.Equal(HttpStatusCode.OK, (await server.Client.PutAsync("/v1/kv/slow", "x")).StatusCode);
 
         using HttpResponseMessage healed = await server.Client.DeleteAsync(Path);
         Assert.Equal(None, await healed.Content.ReadAsStringAsync());
@@ -48,8 +48,8 @@ public sealed class FaultsApiTests
         Assert.Contains("this node itself",
             await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync(server, """{"from":["solo"],"drop":true}""")));
         await ProblemAssert.IsAsync(ProblemType.InvalidParameter, await server.Client.GetAsync(Path + "?x=1"));
-        await ProblemAssert.IsAsync(ProblemType.MethodNotAllowed, await server.Client.PutAsync(Path, new StringContent("x")));
-        await ProblemAssert.IsAsync(ProblemType.UnsupportedMediaType, await server.Client.PostAsync(Path, new StringContent("{}")));
+        await ProblemAssert.IsAsync(ProblemType.MethodNotAllowed, await server.Client.PutAsync(Path, "x"));
+        await ProblemAssert.IsAsync(ProblemType.UnsupportedMediaType, await server.Client.PostAsync(Path, "{}"));
         Assert.Equal(None, await server.Client.GetStringAsync(Path));
     }
 

@@ -97,7 +97,7 @@ public sealed class FramingTests(OneNode node) : IClassFixture<OneNode>
         RawResponse response = RawHttp.Parse(await SendAsync(key, version, headers, body + smuggled));
 
         Assert.Equal(400, response.Status);
-        Assert.Equal(0, (long)(await OneNode.JsonAsync(await node.Client.GetAsync($"/v1/kv?prefix={key}&count_only")))["count"]!);
+        Assert.Equal(0, (long)(await node.Client.GetAsync($"/v1/kv?prefix={key}&count_only").JsonAsync())["count"]!);
         return response;
     }
 

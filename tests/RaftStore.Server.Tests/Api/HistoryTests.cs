@@ -40,7 +40,7 @@ public sealed class HistoryTests : IAsyncLifetime
             }
 
             Assert.Equal(value, await response.Content.ReadAsStringAsync());
-            Assert.Equal((three + 1).ToString(), response.Headers.GetValues("RaftStore-Revision").Single());
+            Assert.Equal((three + 1).ToString(), response.Header("RaftStore-Revision"));
         }
 
         using HttpResponseMessage second = await Client.GetAsync($"/v1/kv/k?revision={two}&consistency=stale");
@@ -108,7 +108,7 @@ public sealed class HistoryTests : IAsyncLifetime
         long target = await PutAsync("a", "2");
         long last = await PutAsync("a", "3");
 
-        JsonObject response = await OneNode.JsonAsync(await CompactAsync($$"""{"revision":{{target}}}"""));
+        JsonObject response = await CompactAsync($$"""{"revision":{{target}}}""").JsonAsync();
         Assert.Equal((last, target), ((long)response["revision"]!, (long)response["compactedRevision"]!));
         Assert.Equal(target, (long)(await JsonAsync("/v1/status"))["compactedRevision"]!);
         Assert.Equal("2", await Client.GetStringAsync($"/v1/kv/a?revision={target}"));
@@ -121,8 +121,8 @@ public sealed class HistoryTests : IAsyncLifetime
         await ProblemAssert.IsAsync(ProblemType.Compacted, await CompactAsync($$"""{"revision":{{target}}}"""));
         string future = await ProblemAssert.IsAsync(ProblemType.FutureRevision, await CompactAsync($$"""{"revision":{{last + 1}}}"""));
         Assert.Contains($"revision {last}", future);
-        await TestServer.UntilAsync(async () => (long)(await JsonAsync("/v1/status"))["bytes"]! == 2 + 2 + 2,
-            "what cannot be read any more is dropped while nobody writes");
+        await Eventually.HoldsAsync("what cannot be read any more is dropped while nobody writes",
+            async () => (long)(await JsonAsync("/v1/status"))["bytes"]! == 2 + 2 + 2);
     }
 
     [Fact]
@@ -183,10 +183,10 @@ public sealed class HistoryTests : IAsyncLifetime
         await Client.DeleteAsync("/v1/kv?prefix=k");
         long revision = await PutAsync("other", "v");
         Assert.True((await CompactAsync($$"""{"revision":{{revision}}}""")).IsSuccessStatusCode);
-        await TestServer.UntilAsync(
+        await Eventually.HoldsAsync(
+            "the idle client has lost its versions",
             async () => JsonNode.Parse(await Client.GetStringAsync("/v1/status"))!["memory"]!["parts"]! is var parts
-                && (long)parts["state"]! + (long)parts["history"]! + (long)parts["reclaimable"]! < 10 << 20,
-            "the idle client has lost its versions");
+                && (long)parts["state"]! + (long)parts["history"]! + (long)parts["reclaimable"]! < 10 << 20);
 
         string[] lines = (await response.Content.ReadAsStringAsync()).Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.InRange(lines.Length, 2, 40);
@@ -200,17 +200,17 @@ public sealed class HistoryTests : IAsyncLifetime
     private static long Header(HttpResponseMessage response, string name) =>
         long.Parse(response.Headers.GetValues(name).Single());
 
-    private static async Task<long> RevisionOfAsync(HttpResponseMessage response) => (long)(await OneNode.JsonAsync(response))["revision"]!;
+    private static async Task<long> RevisionOfAsync(HttpResponseMessage response) => (long)(await response.JsonAsync())["revision"]!;
 
-    private async Task<long> PutAsync(string key, string value) => await RevisionOfAsync(await Client.PutAsync("/v1/kv/" + key, new StringContent(value)));
+    private async Task<long> PutAsync(string key, string value) => await RevisionOfAsync(await Client.PutAsync("/v1/kv/" + key, value));
 
     private Task<HttpResponseMessage> CompactAsync(string body) => Client.PostAsync("/v1/compact", new StringContent(body, Encoding.UTF8, "application/json"));
 
     private async Task<JsonObject> JsonAsync(string target)
     {
         using HttpResponseMessage response = await Client.GetAsync(target);
-        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
-        return await OneNode.JsonAsync(response);
+        await response.AssertSuccessAsync();
+        return await response.JsonAsync();
     }
 
     private async Task<string> StreamAsync(string target)

@@ -21,10 +21,10 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
         Assert.Equal(value, await response.Content.ReadAsByteArrayAsync());
         Assert.Equal("application/octet-stream", response.Content.Headers.ContentType?.ToString());
-        long modRevision = long.Parse(response.Headers.GetValues("RaftStore-Mod-Revision").Single());
+        long modRevision = long.Parse(response.Header("RaftStore-Mod-Revision"));
         Assert.Equal($"\"{modRevision}\"", response.Headers.ETag?.ToString());
-        Assert.Equal(created, long.Parse(response.Headers.GetValues("RaftStore-Create-Revision").Single()));
-        Assert.Equal("2", response.Headers.GetValues("RaftStore-Version").Single());
+        Assert.Equal(created, long.Parse(response.Header("RaftStore-Create-Revision")));
+        Assert.Equal("2", response.Header("RaftStore-Version"));
         Assert.False(response.Headers.Contains("RaftStore-Lease"));
         Assert.False(response.Headers.Contains("Server"));
     }
@@ -37,10 +37,10 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
             "/readyz", "/metrics", "/nowhere" })
         {
             using HttpResponseMessage response = await node.Client.GetAsync(target);
-            Assert.True(long.Parse(response.Headers.GetValues("RaftStore-Revision").Single()) > 0, target);
-            Assert.Equal("solo", response.Headers.GetValues("RaftStore-Node").Single());
-            Assert.Equal("solo", response.Headers.GetValues("RaftStore-Leader").Single());
-            Assert.True(long.Parse(response.Headers.GetValues("RaftStore-Term").Single()) > 0, target);
+            Assert.True(long.Parse(response.Header("RaftStore-Revision")) > 0, target);
+            Assert.Equal("solo", response.Header("RaftStore-Node"));
+            Assert.Equal("solo", response.Header("RaftStore-Leader"));
+            Assert.True(long.Parse(response.Header("RaftStore-Term")) > 0, target);
         }
     }
 
@@ -50,8 +50,8 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         using HttpResponseMessage response = await node.Client.GetAsync("/v1/kv/" + OneNode.Key());
 
         await ProblemAssert.IsAsync(ProblemType.KeyNotFound, response);
-        Assert.Null((await OneNode.JsonAsync(response))["outcome"]);
-        Assert.Equal("solo", (string?)(await OneNode.JsonAsync(response))["leader"]);
+        Assert.Null((await response.JsonAsync())["outcome"]);
+        Assert.Equal("solo", (string?)(await response.JsonAsync())["leader"]);
     }
 
     [Fact]
@@ -75,7 +75,7 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
 
         using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get, "/v1/kv/" + key, ("Accept", accept));
 
-        JsonObject item = await OneNode.JsonAsync(response);
+        JsonObject item = await response.JsonAsync();
         Assert.Equal("application/json", response.Content.Headers.ContentType?.ToString());
         Assert.Equal(Convert.ToBase64String(Encoding.UTF8.GetBytes(key)), (string?)item["key"]);
         Assert.Equal(Convert.ToBase64String(Encoding.UTF8.GetBytes("grüße")), (string?)item["value"]);
@@ -105,8 +105,8 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(key, Value);
         await node.Client.PutAsync($"/v1/kv/{key}-binary", new ByteArrayContent([0xFF, 0x00]));
 
-        JsonObject plain = await OneNode.JsonAsync(await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}?encoding=utf8", ("Accept", "application/json")));
-        JsonObject binary = await OneNode.JsonAsync(await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}-binary?encoding=utf8", ("Accept", "application/json")));
+        JsonObject plain = await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}?encoding=utf8", ("Accept", "application/json")).JsonAsync();
+        JsonObject binary = await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}-binary?encoding=utf8", ("Accept", "application/json")).JsonAsync();
 
         Assert.Equal((key, Value, "utf8"), ((string?)plain["key"], (string?)plain["value"], (string?)plain["encoding"]));
         Assert.Equal((Convert.ToBase64String(Encoding.UTF8.GetBytes(key + "-binary")), "/wA=", "base64"),
@@ -121,8 +121,8 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         await node.PutAsync(key, value);
 
         string raw = await node.Client.GetStringAsync("/v1/kv/" + key);
-        JsonObject plain = await OneNode.JsonAsync(await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}?encoding=utf8", ("Accept", "application/json")));
-        JsonObject base64 = await OneNode.JsonAsync(await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}", ("Accept", "application/json")));
+        JsonObject plain = await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}?encoding=utf8", ("Accept", "application/json")).JsonAsync();
+        JsonObject base64 = await node.SendAsync(HttpMethod.Get, $"/v1/kv/{key}", ("Accept", "application/json")).JsonAsync();
 
         Assert.Equal(value, raw);
         Assert.Equal(value, (string?)plain["value"]);
@@ -186,7 +186,7 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         using HttpResponseMessage linearizable = await node.Client.GetAsync($"/v1/kv/{OneNode.Key()}?consistency=linearizable");
 
         Assert.Equal("x", await stale.Content.ReadAsStringAsync());
-        Assert.InRange(long.Parse(stale.Headers.GetValues("RaftStore-Staleness-Ms").Single()), 0, 60_000);
+        Assert.InRange(long.Parse(stale.Header("RaftStore-Staleness-Ms")), 0, 60_000);
         Assert.False(linearizable.Headers.Contains("RaftStore-Staleness-Ms"));
     }
 }

@@ -13,15 +13,15 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
     {
         string target = "/v1/kv/" + OneNode.Key();
 
-        using HttpResponseMessage first = await node.Client.PutAsync(target, new StringContent("a"));
-        using HttpResponseMessage second = await node.Client.PutAsync(target, new StringContent("b"));
+        using HttpResponseMessage first = await node.Client.PutAsync(target, "a");
+        using HttpResponseMessage second = await node.Client.PutAsync(target, "b");
 
-        JsonObject one = await OneNode.JsonAsync(first);
-        JsonObject two = await OneNode.JsonAsync(second);
+        JsonObject one = await first.JsonAsync();
+        JsonObject two = await second.JsonAsync();
         Assert.Equal("application/json", first.Content.Headers.ContentType?.ToString());
         Assert.Equal((1, 2), ((int)one["version"]!, (int)two["version"]!));
         Assert.Equal((long)one["revision"]! + 1, (long)two["revision"]!);
-        Assert.Equal((long)two["revision"]!, long.Parse(second.Headers.GetValues("RaftStore-Revision").Single()));
+        Assert.Equal((long)two["revision"]!, long.Parse(second.Header("RaftStore-Revision")));
         Assert.Equal(["revision", "version"], two.Select(member => member.Key));
     }
 
@@ -30,8 +30,8 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
     {
         string target = "/v1/kv/" + OneNode.Key() + "?prev=true";
 
-        JsonObject first = await OneNode.JsonAsync(await node.Client.PutAsync(target, new StringContent("old")));
-        JsonObject second = await OneNode.JsonAsync(await node.Client.PutAsync(target + "&encoding=utf8", new StringContent("new")));
+        JsonObject first = await node.Client.PutAsync(target, "old").JsonAsync();
+        JsonObject second = await node.Client.PutAsync(target + "&encoding=utf8", "new").JsonAsync();
 
         Assert.True(first.ContainsKey("prev"));
         Assert.Null(first["prev"]);
@@ -45,8 +45,8 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
         string target = "/v1/kv/" + OneNode.Key();
         long put = await node.PutAsync(OneNode.Key(), "x");
 
-        JsonObject first = await OneNode.JsonAsync(await node.Client.DeleteAsync(target));
-        JsonObject second = await OneNode.JsonAsync(await node.Client.DeleteAsync(target));
+        JsonObject first = await node.Client.DeleteAsync(target).JsonAsync();
+        JsonObject second = await node.Client.DeleteAsync(target).JsonAsync();
 
         Assert.Equal((put + 1, 1), ((long)first["revision"]!, (int)first["deleted"]!));
         Assert.Equal((put + 1, 0), ((long)second["revision"]!, (int)second["deleted"]!));
@@ -59,8 +59,8 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
         string target = $"/v1/kv/{OneNode.Key()}?prev=true&encoding=utf8";
         await node.PutAsync(OneNode.Key(), "gone");
 
-        JsonObject first = await OneNode.JsonAsync(await node.Client.DeleteAsync(target));
-        JsonObject second = await OneNode.JsonAsync(await node.Client.DeleteAsync(target));
+        JsonObject first = await node.Client.DeleteAsync(target).JsonAsync();
+        JsonObject second = await node.Client.DeleteAsync(target).JsonAsync();
 
         Assert.Equal("gone", (string?)first["prev"]!["value"]);
         Assert.Null(second["prev"]);
@@ -173,8 +173,8 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
     public async Task Put_ManyAtOnce_AllAreStoredOnce()
     {
         string key = OneNode.Key();
-        JsonObject[] responses = await Task.WhenAll(Enumerable.Range(0, 64).Select(async number =>
-            await OneNode.JsonAsync(await node.Client.PutAsync($"/v1/kv/{key}/{number}", new StringContent($"value {number}")))));
+        JsonObject[] responses = await Concurrently.RunAsync(64, async number =>
+            await node.Client.PutAsync($"/v1/kv/{key}/{number}", $"value {number}").JsonAsync());
 
         Assert.Equal(64, responses.Select(response => (long)response["revision"]!).Distinct().Count());
         for (int number = 0; number < 64; number++)
@@ -187,7 +187,7 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
     {
         using HttpResponseMessage response = await node.SendAsync(method, target, (header, value));
         Assert.True(response.IsSuccessStatusCode, $"{method} {header}: {value} returned {(int)response.StatusCode}");
-        return (long)(await OneNode.JsonAsync(response))["revision"]!;
+        return (long)(await response.JsonAsync())["revision"]!;
     }
 
     private async Task FailsAsync(HttpMethod method, string target, string header, string value, string currentTag)

@@ -92,7 +92,7 @@ public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task KeepAlive_Many_AreAllRenewed()
     {
-        string[] ids = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => GrantAsync("""{"ttl":"60s"}""")));
+        string[] ids = await Concurrently.RunAsync(50, _ => GrantAsync("""{"ttl":"60s"}"""));
 
         JsonNode[] responses = await Task.WhenAll(
             ids.SelectMany(id => new[] { id, id, id }).Select(id => SendAsync(HttpMethod.Post, $"/v1/leases/{id}/keepalive", HttpStatusCode.OK)));

@@ -170,7 +170,7 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     }
 
     private async Task<long> RevisionAsync()
-        => long.Parse((await node.Client.GetAsync("/v1/status")).Headers.GetValues("RaftStore-Revision").Single());
+        => long.Parse((await node.Client.GetAsync("/v1/status")).Header("RaftStore-Revision"));
 
     private async Task<RawResponse> SendHugeAsync(string lengthHeader, bool chunked)
     {

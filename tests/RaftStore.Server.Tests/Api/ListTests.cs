@@ -110,7 +110,7 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         await ProblemAssert.IsAsync(ProblemType.InvalidCursor, await node.Client.GetAsync($"/v1/kv?prefix={prefix}&cursor={cursor}"));
         using HttpResponseMessage behind = await node.Client.GetAsync($"/v1/kv?prefix={prefix}&consistency=stale&cursor={cursor}");
         await ProblemAssert.IsAsync(ProblemType.NotCaughtUp, behind);
-        Assert.Equal("1", behind.Headers.GetValues("Retry-After").Single());
+        Assert.Equal("1", behind.Header("Retry-After"));
     }
 
     [Fact]
@@ -169,7 +169,7 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
     {
         using HttpResponseMessage response = await node.Client.GetAsync("/v1/kv?prefix=none&consistency=stale");
 
-        Assert.InRange(long.Parse(response.Headers.GetValues("RaftStore-Staleness-Ms").Single()), 0, 60_000);
+        Assert.InRange(long.Parse(response.Header("RaftStore-Staleness-Ms")), 0, 60_000);
     }
 
     [Fact]
@@ -178,8 +178,8 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         string prefix = await FillAsync(OneNode.Key(), "1", "2", "3");
         long before = await node.PutAsync(OneNode.Key()[..3] + "-other", "stays");
 
-        JsonObject deleted = await OneNode.JsonAsync(await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}"));
-        JsonObject again = await OneNode.JsonAsync(await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}"));
+        JsonObject deleted = await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}").JsonAsync();
+        JsonObject again = await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}").JsonAsync();
 
         Assert.Equal((before + 1, 3), ((long)deleted["revision"]!, (int)deleted["deleted"]!));
         Assert.Equal((before + 1, 0), ((long)again["revision"]!, (int)again["deleted"]!));
@@ -209,7 +209,7 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         string prefix = OneNode.Key();
         await PutManyAsync(Enumerable.Range(0, 10_001).Select(number => $"{prefix}{number:D5}"));
 
-        JsonNode done = await OneNode.JsonAsync(await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}"));
+        JsonNode done = await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}").JsonAsync();
 
         Assert.Equal(10_001, (int)done["deleted"]!);
         long before = (long)done["revision"]! - 1;
@@ -244,15 +244,15 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         {
             using HttpResponseMessage response = await node.Client.PostAsJsonAsync(
                 "/v1/txn", new { encoding = "utf8", success = some.Select(key => new { put = new { key, value = key } }) });
-            Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
+            await response.AssertSuccessAsync();
         }
     }
 
     private async Task<JsonObject> ListAsync(string query)
     {
         using HttpResponseMessage response = await node.Client.GetAsync("/v1/kv?" + query);
-        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
-        return await OneNode.JsonAsync(response);
+        await response.AssertSuccessAsync();
+        return await response.JsonAsync();
     }
 
     private static string[] Keys(JsonObject page) => [.. page["items"]!.AsArray().Select(item => (string)item!["key"]!)];

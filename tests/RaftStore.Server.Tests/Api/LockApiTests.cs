@@ -92,7 +92,7 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         int inFlight = await InFlightAsync();
         using CancellationTokenSource gone = new();
         Task<HttpResponseMessage> second = PostAsync(target, """{"ttl":"60s","wait":"60s","owner":"me"}""", gone.Token);
-        await TestServer.UntilAsync(async () => await InFlightAsync() == inFlight + 1, "the second request waits");
+        await Eventually.HoldsAsync("the second request waits", async () => await InFlightAsync() == inFlight + 1);
 
         await OkAsync(node.SendAsync(HttpMethod.Delete, $"{target}?token={before["token"]}"));
         JsonNode held = await OkAsync(first);
@@ -100,7 +100,7 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         await second.ContinueWith(_ => { }, TaskScheduler.Default);
 
         // The server notices that the client has gone, and then has nothing to give back.
-        await TestServer.UntilAsync(async () => await InFlightAsync() < inFlight, "both requests are over");
+        await Eventually.HoldsAsync("both requests are over", async () => await InFlightAsync() < inFlight);
         Assert.Equal((long)held["token"]!, (long)(await OkAsync(node.Client.GetAsync(target)))["token"]!);
     }
 
@@ -233,7 +233,7 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     }
 
     private Task WaitingAsync(string target, int count) =>
-        TestServer.UntilAsync(async () => (int)(await OkAsync(node.Client.GetAsync(target)))["waiting"]! == count, $"{count} wait for the lock");
+        Eventually.HoldsAsync($"{count} wait for the lock", async () => (int)(await OkAsync(node.Client.GetAsync(target)))["waiting"]! == count);
 
     private async Task<HttpResponseMessage> PostAsync(string target, string body, CancellationToken cancellationToken = default)
     {

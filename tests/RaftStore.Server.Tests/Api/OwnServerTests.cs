@@ -16,18 +16,18 @@ public sealed class OwnServerTests
         await using TestServer server = await TestServer.StartReadyAsync(("rate-limit", "3"));
 
         HttpResponseMessage? limited = null;
-        await TestServer.UntilAsync(
+        await Eventually.HoldsAsync(
+            "eight requests at once exceed three a second",
             async () =>
             {
                 HttpResponseMessage[] responses = await Task.WhenAll(
-                    Enumerable.Range(0, 8).Select(_ => server.Client.PutAsync("/v1/kv/x", new StringContent("x"))));
+                    Enumerable.Range(0, 8).Select(_ => server.Client.PutAsync("/v1/kv/x", "x")));
                 limited = Array.Find(responses, response => response.StatusCode == HttpStatusCode.TooManyRequests);
                 return limited is not null;
-            },
-            "eight requests at once exceed three a second");
+            });
 
         await ProblemAssert.IsAsync(ProblemType.RateLimited, limited!);
-        Assert.Equal("1", limited!.Headers.GetValues("Retry-After").Single());
+        Assert.Equal("1", limited!.Header("Retry-After"));
         foreach (string probe in new[] { "/livez", "/readyz", "/metrics" })
         {
             Assert.Equal(HttpStatusCode.OK, (await server.Client.GetAsync(probe)).StatusCode);
@@ -89,7 +89,7 @@ public sealed class OwnServerTests
         new Random(11).NextBytes(value);
 
         using HttpResponseMessage put = await server.Client.PutAsync("/v1/kv/large", new ByteArrayContent(value));
-        Assert.True(put.IsSuccessStatusCode, await put.Content.ReadAsStringAsync());
+        await put.AssertSuccessAsync();
 
         Assert.Equal(value, await server.Client.GetByteArrayAsync("/v1/kv/large"));
     }
@@ -121,7 +121,7 @@ public sealed class OwnServerTests
         Assert.Equal("HTTP/1.1 200", Encoding.ASCII.GetString(head));
 
         // The one that remains is the request for the metrics.
-        await TestServer.UntilAsync(() => server.HasMetricAsync("raftstore_http_requests_in_flight 1"), "the list is dropped");
+        await Eventually.HoldsAsync("the list is dropped", () => server.HasMetricAsync("raftstore_http_requests_in_flight 1"));
     }
 
     private static async Task<bool> IsClosedAsync(TcpClient client)

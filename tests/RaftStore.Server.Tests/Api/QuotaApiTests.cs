@@ -70,7 +70,7 @@ public sealed class QuotaApiTests
         foreach ((string request, string body) in new[] { ("POST /v3/kv/put", """{"key":"YS8y"}"""), ("POST /v3/lock/lock", """{"name":"YQ=="}""") })
         {
             using HttpResponseMessage response = await SendAsync(server, request, body);
-            JsonNode error = JsonNode.Parse(await response.Content.ReadAsStringAsync())!;
+            JsonNode error = await response.JsonAsync();
             Assert.Equal(TimeSpan.FromSeconds(30), response.Headers.RetryAfter?.Delta);
             Assert.Equal((int)Grpc.Core.StatusCode.ResourceExhausted, (int)error["code"]!);
             Assert.Contains("10 of 12 bytes", (string)error["message"]!);

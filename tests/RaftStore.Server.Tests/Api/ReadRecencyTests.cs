@@ -51,11 +51,11 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
         {
             // On a busy machine, the time may run out at an earlier step, with another error.
             HttpResponseMessage response = null!;
-            await TestServer.UntilAsync(async () =>
+            await Eventually.HoldsAsync("the error names the revision", async () =>
             {
                 response = await server.Client.GetAsync($"/v1/kv/x?consistency={consistency}&min_revision=1000000");
                 return response.IsSuccessStatusCode || (await response.Content.ReadAsStringAsync()).Contains("1000000");
-            }, "the error names the revision");
+            });
 
             await ProblemAssert.IsAsync(ProblemType.Timeout, response);
         }
@@ -122,5 +122,5 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
     }
 
     private static long RevisionOf(HttpResponseMessage response)
-        => long.Parse(response.Headers.GetValues("RaftStore-Revision").Single());
+        => long.Parse(response.Header("RaftStore-Revision"));
 }

@@ -41,10 +41,10 @@ public sealed class SettingsApiTests : IAsyncLifetime
         using HttpResponseMessage response = await PatchAsync("""{"historyAge":"90s","keyBytesMax":8}""");
 
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
-        JsonObject settings = await OneNode.JsonAsync(response);
+        JsonObject settings = await response.JsonAsync();
         Assert.Equal(("90s", 8, 25), ((string?)settings["historyAge"], (int)settings["keyBytesMax"]!, (int)settings["historyPercent"]!));
         Assert.Equal(settings.ToJsonString(), await _server.Client.GetStringAsync(Path));
-        Assert.Equal("1", response.Headers.GetValues("RaftStore-Revision").Single());
+        Assert.Equal("1", response.Header("RaftStore-Revision"));
         await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("ninebytes", 1));
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("eightbyt", 1)).StatusCode);
     }
@@ -67,7 +67,7 @@ public sealed class SettingsApiTests : IAsyncLifetime
         await ProblemAssert.IsAsync(ProblemType.UnsupportedMediaType, await PatchAsync("""{"keyBytesMax":8}""", "text/plain"));
         await ProblemAssert.IsAsync(ProblemType.UnsupportedMediaType, await PatchAsync("""{"keyBytesMax":8}""", mediaType: null));
         Assert.Equal(HttpStatusCode.OK, (await PatchAsync("""{"keyBytesMax":8}""", "application/json; charset=utf-8")).StatusCode);
-        using HttpResponseMessage put = await _server.Client.PutAsync(Path, new StringContent("{}"));
+        using HttpResponseMessage put = await _server.Client.PutAsync(Path, "{}");
         await ProblemAssert.IsAsync(ProblemType.MethodNotAllowed, put);
         Assert.Equal(["GET", "HEAD", "PATCH"], put.Content.Headers.Allow);
         await ProblemAssert.IsAsync(ProblemType.InvalidParameter, await _server.Client.GetAsync(Path + "?consistency=often"));

@@ -38,7 +38,7 @@ public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<One
         await writing;
 
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
-        long revision = long.Parse(response.Headers.GetValues("RaftStore-Revision").Single());
+        long revision = long.Parse(response.Header("RaftStore-Revision"));
         await File.WriteAllBytesAsync(_path, bytes);
         PosixFileSystem files = new();
         BackupFile snapshot = BackupFile.Check(files, _path);
@@ -81,16 +81,16 @@ public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<One
         {
             using HttpResponseMessage third = await server.Client.GetAsync("/v1/snapshot");
             await ProblemAssert.IsAsync(ProblemType.Overloaded, third);
-            Assert.Equal("1", third.Headers.GetValues("Retry-After").Single());
+            Assert.Equal("1", third.Header("Retry-After"));
         }
 
-        await TestServer.UntilAsync(
+        await Eventually.HoldsAsync(
+            "a cut connection frees its place",
             async () =>
             {
                 using HttpResponseMessage again = await server.Client.GetAsync("/v1/snapshot");
                 return again.IsSuccessStatusCode && (await again.Content.ReadAsByteArrayAsync()).Length > 40 * value.Length;
-            },
-            "a cut connection frees its place");
+            });
     }
 
     /// <summary>Starts a snapshot whose reader stops after the headers.</summary>

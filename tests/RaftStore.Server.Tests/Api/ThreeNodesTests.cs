@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using System.Text.Json.Nodes;
 using RaftStore.Contracts;
 using RaftStore.Server.Tests.Support;
@@ -37,14 +38,14 @@ public sealed class ThreeNodesTests
 
     private static async Task SaysThatItIsFormingAsync(TestServer server)
     {
-        await TestServer.UntilAsync(async () => ((string?)(await JsonAsync(server, "/v1/status"))["detail"])!.Contains("n2"),
-            "the status names who is missing");
+        await Eventually.HoldsAsync("the status names who is missing",
+            async () => ((string?)(await JsonAsync(server, "/v1/status"))["detail"])!.Contains("n2"));
         JsonObject status = await JsonAsync(server, "/v1/status");
         Assert.Equal(("n1", "forming"), ((string?)status["name"], (string?)status["phase"]));
         using HttpResponseMessage read = await server.Client.GetAsync("/v1/kv/x");
         await ProblemAssert.IsAsync(ProblemType.Forming, read);
-        Assert.Equal(("1", "n1"), (read.Headers.GetValues("Retry-After").Single(), read.Headers.GetValues("RaftStore-Node").Single()));
-        await ProblemAssert.IsAsync(ProblemType.Forming, await server.Client.PutAsync("/v1/kv/x", new StringContent("x")));
+        Assert.Equal(("1", "n1"), (read.Header("Retry-After"), read.Header("RaftStore-Node")));
+        await ProblemAssert.IsAsync(ProblemType.Forming, await server.Client.PutAsync("/v1/kv/x", "x"));
         await ProblemAssert.IsAsync(ProblemType.Forming, await server.Client.GetAsync("/v1/kv?consistency=stale"));
         await ProblemAssert.IsAsync(ProblemType.Forming, await server.Client.GetAsync("/v1/cluster"));
         using HttpResponseMessage ready = await server.Client.GetAsync("/readyz?verbose");
@@ -63,19 +64,19 @@ public sealed class ThreeNodesTests
         (await all[0].Client.PostAsync("/v1/leases", grant)).EnsureSuccessStatusCode();
         foreach (TestServer server in all)
         {
-            await TestServer.UntilAsync(async () =>
+            await Eventually.HoldsAsync("a renewal writes no entry", async () =>
             {
                 long before = (long)(await JsonAsync(server, "/v1/status"))["appliedIndex"]!;
                 using HttpResponseMessage renewed = await server.Client.PostAsync("/v1/leases/7/keepalive", null);
                 return renewed.IsSuccessStatusCode && (long)(await JsonAsync(server, "/v1/status"))["appliedIndex"]! == before;
-            }, "a renewal writes no entry");
+            });
         }
 
         foreach (TestServer server in all)
         {
-            await TestServer.UntilAsync(
-                async () => ApiDuration.TryParse((string?)(await JsonAsync(server, "/v1/leases"))["leases"]?[0]!["remaining"], out long ms) && ms < 3_600_000,
-                "the remaining time falls");
+            await Eventually.HoldsAsync(
+                "the remaining time falls",
+                async () => ApiDuration.TryParse((string?)(await JsonAsync(server, "/v1/leases"))["leases"]?[0]!["remaining"], out long ms) && ms < 3_600_000);
         }
 
         (await all[0].Client.DeleteAsync("/v1/leases/7")).EnsureSuccessStatusCode();
@@ -87,12 +88,12 @@ public sealed class ThreeNodesTests
         foreach (TestServer writer in all)
         {
             string value = $"{writer.BaseAddress}";
-            using HttpResponseMessage put = await writer.Client.PutAsync("/v1/kv/shared", new StringContent(value));
+            using HttpResponseMessage put = await writer.Client.PutAsync("/v1/kv/shared", value);
             Assert.Equal(HttpStatusCode.OK, put.StatusCode);
             foreach (TestServer reader in all)
             {
                 Assert.Equal(value, await reader.Client.GetStringAsync("/v1/kv/shared"));
-                string revision = put.Headers.GetValues("RaftStore-Revision").Single();
+                string revision = put.Header("RaftStore-Revision");
                 Assert.Equal(value, await reader.Client.GetStringAsync($"/v1/kv/shared?consistency=stale&min_revision={revision}"));
             }
         }
@@ -112,9 +113,9 @@ public sealed class ThreeNodesTests
         foreach ((TestServer server, int count) in all.Select((server, index) => (server, index + 1)))
         {
             using HttpResponseMessage response = await server.Client.PostAsync(
-                "/v1/txn?explain=true", new StringContent(Body, System.Text.Encoding.UTF8, "application/json"));
+                "/v1/txn?explain=true", new StringContent(Body, Encoding.UTF8, "application/json"));
             Assert.Equal(HttpStatusCode.OK, response.StatusCode);
-            JsonObject json = await OneNode.JsonAsync(response);
+            JsonObject json = await response.JsonAsync();
             JsonNode responses = json["responses"]!;
             JsonNode read = count <= 2 ? responses[1]!["txn"]!["responses"]![0]! : responses[0]!;
             Assert.Equal((count <= 2, Math.Min(count, 2)), ((bool)json["succeeded"]!, (int)read["get"]!["items"]![0]!["version"]!));
@@ -129,42 +130,42 @@ public sealed class ThreeNodesTests
         TestServer follower = all[(leaderIndex + 1) % all.Length];
         const string Target = "/v1/kv/a%252Fb?redirect=true&prev=true";
 
-        using HttpResponseMessage redirect = await follower.Client.PutAsync(Target, new StringContent("x"));
+        using HttpResponseMessage redirect = await follower.Client.PutAsync(Target, "x");
         using HttpResponseMessage read = await follower.Client.GetAsync("/v1/kv/shared?redirect=true");
         using HttpResponseMessage list = await follower.Client.GetAsync("/v1/kv?prefix=s&redirect");
 
         Assert.Equal(HttpStatusCode.TemporaryRedirect, redirect.StatusCode);
         Assert.Equal($"http://127.0.0.1:{_clientPorts[leaderIndex]}{Target}", redirect.Headers.Location?.OriginalString);
-        Assert.Equal("not-applied", (string?)(await OneNode.JsonAsync(redirect))["outcome"]);
-        Assert.Equal(leader, redirect.Headers.GetValues("RaftStore-Leader").Single());
+        Assert.Equal("not-applied", (string?)(await redirect.JsonAsync())["outcome"]);
+        Assert.Equal(leader, redirect.Header("RaftStore-Leader"));
         Assert.Equal((HttpStatusCode.TemporaryRedirect, HttpStatusCode.TemporaryRedirect), (read.StatusCode, list.StatusCode));
-        using HttpResponseMessage lease = await follower.Client.PostAsync("/v1/leases?redirect=true", new StringContent("{}"));
+        using HttpResponseMessage lease = await follower.Client.PostAsync("/v1/leases?redirect=true", "{}");
         using HttpResponseMessage watch = await follower.Client.GetAsync("/v1/watch?prefix=s&redirect");
         Assert.Equal((HttpStatusCode.TemporaryRedirect, HttpStatusCode.TemporaryRedirect), (lease.StatusCode, watch.StatusCode));
-        using HttpResponseMessage followed = await follower.Client.PutAsync(redirect.Headers.Location, new StringContent("x"));
+        using HttpResponseMessage followed = await follower.Client.PutAsync(redirect.Headers.Location, "x");
         Assert.Equal(HttpStatusCode.OK, followed.StatusCode);
     }
 
     private static async Task KeepsToStaleReadsAsync(TestServer last)
     {
-        await TestServer.UntilAsync(async () => (await JsonAsync(last, "/v1/status"))["leader"] is null, "the node notices that nobody leads");
+        await Eventually.HoldsAsync("the node notices that nobody leads", async () => (await JsonAsync(last, "/v1/status"))["leader"] is null);
 
         using HttpResponseMessage stale = await last.Client.GetAsync("/v1/kv/shared?consistency=stale");
         using HttpResponseMessage list = await last.Client.GetAsync("/v1/kv?consistency=stale&prefix=shared");
         using HttpResponseMessage tooStale = await last.Client.GetAsync("/v1/kv/shared?consistency=stale&max_staleness=0ms");
         using HttpResponseMessage read = await last.Client.GetAsync("/v1/kv/shared");
-        using HttpResponseMessage write = await last.Client.PutAsync("/v1/kv/shared", new StringContent("lost"));
+        using HttpResponseMessage write = await last.Client.PutAsync("/v1/kv/shared", "lost");
 
         Assert.Equal(HttpStatusCode.OK, stale.StatusCode);
-        Assert.True(long.Parse(stale.Headers.GetValues("RaftStore-Staleness-Ms").Single()) > 0);
+        Assert.True(long.Parse(stale.Header("RaftStore-Staleness-Ms")) > 0);
         Assert.False(stale.Headers.Contains("RaftStore-Leader"));
         await ProblemAssert.IsAsync(ProblemType.TooStale, tooStale);
-        Assert.Equal("1", tooStale.Headers.GetValues("Retry-After").Single());
-        Assert.True(long.Parse(tooStale.Headers.GetValues("RaftStore-Staleness-Ms").Single()) > 0);
-        Assert.Equal(1, (int)(await OneNode.JsonAsync(list))["count"]!);
+        Assert.Equal("1", tooStale.Header("Retry-After"));
+        Assert.True(long.Parse(tooStale.Header("RaftStore-Staleness-Ms")) > 0);
+        Assert.Equal(1, (int)(await list.JsonAsync())["count"]!);
         await ProblemAssert.IsAsync(read.StatusCode == HttpStatusCode.GatewayTimeout ? ProblemType.Timeout : ProblemType.NoLeader, read);
         Assert.Contains(write.StatusCode, new[] { HttpStatusCode.ServiceUnavailable, HttpStatusCode.GatewayTimeout });
-        Assert.Equal(write.StatusCode == HttpStatusCode.GatewayTimeout ? "unknown" : "not-applied", (string?)(await OneNode.JsonAsync(write))["outcome"]);
+        Assert.Equal(write.StatusCode == HttpStatusCode.GatewayTimeout ? "unknown" : "not-applied", (string?)(await write.JsonAsync())["outcome"]);
         await ProblemAssert.IsAsync(ProblemType.NotReady, await last.Client.GetAsync("/readyz"));
         Assert.Equal("ok\n", await last.Client.GetStringAsync("/livez"));
         JsonObject cluster = await JsonAsync(last, "/v1/cluster");
@@ -181,5 +182,5 @@ public sealed class ThreeNodesTests
         ("election-timeout-min", "500ms"),
         ("request-timeout", "3s"));
 
-    private static async Task<JsonObject> JsonAsync(TestServer server, string target) => await OneNode.JsonAsync(await server.Client.GetAsync(target));
+    private static async Task<JsonObject> JsonAsync(TestServer server, string target) => await server.Client.GetAsync(target).JsonAsync();
 }

@@ -256,7 +256,7 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
 
     private static IEnumerable<string?> ValuesOf(JsonNode items) => items.AsArray().Select(item => (string?)item!["value"]);
 
-    private async Task<long> AppliedIndexAsync() => (long)(await OneNode.JsonAsync(await node.Client.GetAsync("/v1/status")))["appliedIndex"]!;
+    private async Task<long> AppliedIndexAsync() => (long)(await node.Client.GetAsync("/v1/status").JsonAsync())["appliedIndex"]!;
 
     private Task<HttpResponseMessage> PostAsync(string body, string query) =>
         node.Client.PostAsync("/v1/txn" + query, new StringContent(body, Encoding.UTF8, "application/json"));
@@ -265,8 +265,8 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
     {
         using HttpResponseMessage response = await PostAsync(body, query);
         Assert.True(response.StatusCode == HttpStatusCode.OK, await response.Content.ReadAsStringAsync());
-        JsonObject json = await OneNode.JsonAsync(response);
-        Assert.Equal(response.Headers.GetValues("RaftStore-Revision").Single(), json["revision"]!.ToJsonString());
+        JsonObject json = await response.JsonAsync();
+        Assert.Equal(response.Header("RaftStore-Revision"), json["revision"]!.ToJsonString());
         return json;
     }
 

@@ -133,10 +133,10 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
         const int Watchers = 50;
         const int Writes = 200;
         string key = OneNode.Key();
-        (WatchReader Watch, long Revision)[] watches = await Task.WhenAll(Enumerable.Range(0, Watchers).Select(i =>
-            WatchReader.StartAsync(node.Client, i % 2 == 0 ? $"prefix={key}" : $"start={key}&end={key}~")));
+        (WatchReader Watch, long Revision)[] watches = await Concurrently.RunAsync(Watchers, i =>
+            WatchReader.StartAsync(node.Client, i % 2 == 0 ? $"prefix={key}" : $"start={key}&end={key}~"));
 
-        await Task.WhenAll(Enumerable.Range(0, Writes).Select(i => node.PutAsync($"{key}/{i % 7}", $"{i}")));
+        await Concurrently.RunAsync(Writes, i => node.PutAsync($"{key}/{i % 7}", $"{i}"));
 
         string[][] seen = await Task.WhenAll(watches.Select(async watch =>
         {
@@ -175,7 +175,7 @@ public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
     private async Task TransactAsync(string json)
     {
         using HttpResponseMessage response = await node.Client.PostAsync("/v1/txn", new StringContent(json, Encoding.UTF8, "application/json"));
-        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
+        await response.AssertSuccessAsync();
     }
 }
 
@@ -196,14 +196,14 @@ public sealed class WatchCompactionTests
         string value = new('v', ValueBytes);
         for (int i = 0; i < Writes; i++)
         {
-            using HttpResponseMessage put = await server.Client.PutAsync("/v1/kv/k", new StringContent(value));
+            using HttpResponseMessage put = await server.Client.PutAsync("/v1/kv/k", value);
             Assert.True(put.IsSuccessStatusCode);
         }
 
         long compacted = Writes;
         string body = $$"""{"revision":{{compacted}}}""";
         using HttpResponseMessage compact = await server.Client.PostAsync("/v1/compact", new StringContent(body, Encoding.UTF8, "application/json"));
-        Assert.True(compact.IsSuccessStatusCode, await compact.Content.ReadAsStringAsync());
+        await compact.AssertSuccessAsync();
         using HttpResponseMessage refused = await server.Client.GetAsync("/v1/watch?key=k&from_revision=2", HttpCompletionOption.ResponseHeadersRead);
         await ProblemAssert.IsAsync(ProblemType.Compacted, refused);
 

@@ -11,20 +11,20 @@ namespace RaftStore.Server.Tests.Backups;
 /// <summary>Embedded servers that back up to a directory.</summary>
 public sealed class BackupSchedulerTests : IAsyncDisposable
 {
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-backups-");
+    private readonly TempDirectory _directory = new();
     private readonly HttpClient _client = new();
     private readonly List<RaftStoreServer> _servers = [];
 
     // A node with the same name restarts on the same disk.
     private readonly Dictionary<string, MemoryFileSystem> _disks = [];
 
-    private string Target => Path.Combine(_directory.FullName, "target");
+    private string Target => _directory.PathOf("target");
 
     public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(_servers.Select(server => server.DisposeAsync().AsTask()));
         _client.Dispose();
-        _directory.Delete(recursive: true);
+        _directory.Dispose();
     }
 
     [Fact]
@@ -183,7 +183,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     [InlineData(false)]
     public async Task Encryption_TurnedOnOrOff_ArchivesNothingUntilANewBackupIsComplete(bool isTurnedOn)
     {
-        string key = Path.Combine(_directory.FullName, "key");
+        string key = _directory.PathOf("key");
         await File.WriteAllTextAsync(key, new string('a', 64));
         (string? before, string? after) = isTurnedOn ? ((string?)null, key) : (key, null);
         RaftStoreServer node = await StartAsync(KeyFlag(before));
@@ -247,7 +247,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     [Fact]
     public async Task Start_KeyFileWithALineThatIsNoKey_IsRefused()
     {
-        string key = Path.Combine(_directory.FullName, "key");
+        string key = _directory.PathOf("key");
         await File.WriteAllTextAsync(key, "# RaftStore backup key, do not delete");
 
         SettingsException failure = await Assert.ThrowsAsync<SettingsException>(() => StartAsync(("backup-key-file", key)));

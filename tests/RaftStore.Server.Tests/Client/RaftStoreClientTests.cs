@@ -10,7 +10,7 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Put_WithEverything_SendsBodyConditionAndPrev()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(
+        using var server = new ScriptedServer(Reply.Json(
             200, """{"revision":7,"version":3,"prev":{"key":"aw==","value":"b2xk","createRevision":1,"modRevision":5,"version":2}}"""));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
@@ -27,7 +27,7 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Put_NoPreviousValue_IsNull()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":7,"version":1,"prev":null}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"revision":7,"version":1,"prev":null}"""));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         Assert.Null((await client.PutAsync("k", "v", new PutOptions { WithPrevious = true })).Previous);
@@ -39,7 +39,7 @@ public sealed class RaftStoreClientTests
     [InlineData("zero", "If-Match", "\"0\"")]
     public async Task Put_Condition_IsTheHttpHeader(string which, string header, string value)
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":7,"version":1}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"revision":7,"version":1}"""));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
         WriteCondition condition = which switch
         {
@@ -56,7 +56,7 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Put_ConditionFails_IsAResultWithTheCurrentRevision()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(412, "condition-failed", "not-applied", "ETag: \"12\"", "RaftStore-Revision: 20"));
+        using var server = new ScriptedServer(Reply.Problem(412, "condition-failed", "not-applied", "ETag: \"12\"", "RaftStore-Revision: 20"));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         PutResult result = await client.PutAsync("k", "v", new PutOptions { Condition = WriteCondition.IfRevision(5) });
@@ -67,7 +67,7 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Delete_ConditionFails_IsAResult()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(412, "condition-failed", "not-applied"));
+        using var server = new ScriptedServer(Reply.Problem(412, "condition-failed", "not-applied"));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         DeleteResult result = await client.DeleteAsync("k", new DeleteOptions { Condition = WriteCondition.IfExists });
@@ -100,7 +100,7 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Get_Stale_SaysRevisionAndStaleness()
     {
-        using var server = new ScriptedServer(_ => Reply.Value("v", 3, "RaftStore-Staleness-Ms: 120", "RaftStore-Node: n2"));
+        using var server = new ScriptedServer(Reply.Value("v", 3, "RaftStore-Staleness-Ms: 120", "RaftStore-Node: n2"));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         GetResult result = await client.ReadAsync("k", new ReadOptions { Consistency = ReadConsistency.Stale });
@@ -113,7 +113,7 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Get_StalenessLimits_AreInTheRequest()
     {
-        using var server = new ScriptedServer(_ => Reply.Value("v", 3));
+        using var server = new ScriptedServer(Reply.Value("v", 3));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await client.ReadAsync("k"u8.ToArray(), new ReadOptions { MinRevision = 12 });
@@ -126,7 +126,7 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Get_KeyThatNeedsKey64_KeepsTheTargetAsWritten()
     {
-        using var server = new ScriptedServer(_ => Reply.Value("v", 3));
+        using var server = new ScriptedServer(Reply.Value("v", 3));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await client.ReadAsync("a/../b", new ReadOptions { Consistency = ReadConsistency.Stale });
@@ -181,7 +181,7 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task Count_OfARange_IsTheTotal()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":9,"count":123456,"more":false}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"revision":9,"count":123456,"more":false}"""));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         Assert.Equal(123456, await client.CountAsync(KeyRange.Between("a", "b"), new ListOptions { Consistency = ReadConsistency.Stale }));
@@ -228,8 +228,8 @@ public sealed class RaftStoreClientTests
         using var server = new ScriptedServer(request => Reply.Value(request.Target, 3));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
-        string[] responses = await Task.WhenAll(Enumerable.Range(0, 50).Select(async i =>
-            Encoding.UTF8.GetString((await client.ReadAsync($"k{i}")).Entry!.Value.Span)));
+        string[] responses = await Concurrently.RunAsync(50, async i =>
+            Encoding.UTF8.GetString((await client.ReadAsync($"k{i}")).Entry!.Value.Span));
 
         Assert.Equal(Enumerable.Range(0, 50).Select(i => $"/v1/kv/k{i}"), responses);
     }

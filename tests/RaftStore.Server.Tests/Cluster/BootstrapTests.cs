@@ -20,11 +20,11 @@ public sealed class BootstrapTests(SharedCluster shared) : IClassFixture<SharedC
             await cluster.HoldsAsync($"{node.Name} names the leader", async () =>
             {
                 view = await node.Http.JsonAsync("/v1/cluster") ?? default;
-                return view.ValueKind == JsonValueKind.Object && view.GetProperty("leader").GetString() == (await cluster.LeaderAsync()).Name;
+                return view.ValueKind == JsonValueKind.Object && view.Text("leader") == (await cluster.LeaderAsync()).Name;
             });
-            clusterIds.Add(view.GetProperty("clusterId").GetString());
+            clusterIds.Add(view.Text("clusterId"));
             Assert.Equal(cluster.Nodes.Select(member => member.Name),
-                view.GetProperty("members").EnumerateArray().Select(member => member.GetProperty("name").GetString()));
+                view.Items("members").Select(member => member.Text("name")));
         }
 
         Assert.Single(clusterIds);

@@ -10,7 +10,7 @@ public sealed class DataDirectoryTests
     public async Task Follower_Wiped_IsRefused()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
-        TestNode wiped = (await cluster.FollowersAsync())[0];
+        TestNode wiped = await cluster.FollowerAsync();
         TestNode other = cluster.Nodes.First(node => node != wiped);
         await cluster.PutAsync(other, "k", "v");
         wiped.Kill();
@@ -32,7 +32,7 @@ public sealed class DataDirectoryTests
     public async Task Directory_RestoredFromAnOlderCopy_IsRefused()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
-        TestNode restored = (await cluster.FollowersAsync())[0];
+        TestNode restored = await cluster.FollowerAsync();
         TestNode other = cluster.Nodes.First(node => node != restored);
         await cluster.HoldsAsync("an older copy is noticed", async () =>
         {
@@ -125,7 +125,7 @@ public sealed class DataDirectoryTests
     public async Task Log_FlippedBitOnOneOfThree_StopsOnlyThatNode()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
-        TestNode damaged = (await cluster.FollowersAsync())[0];
+        TestNode damaged = await cluster.FollowerAsync();
         TestNode other = cluster.Nodes.First(node => node != damaged);
         for (int i = 0; i < 20; i++)
         {
@@ -176,9 +176,9 @@ public sealed class DataDirectoryTests
             return null;
         }
 
-        JsonElement member = view.GetProperty("members").EnumerateArray().Single(member => member.GetProperty("name").GetString() == node.Name);
-        bool knows = member.TryGetProperty("matchIndex", out JsonElement match) && match.GetInt64() >= view.GetProperty("commitIndex").GetInt64();
-        return knows ? view.GetProperty("term").GetInt64() : null;
+        JsonElement member = view.Items("members").Single(member => member.Text("name") == node.Name);
+        bool knows = member.TryGetProperty("matchIndex", out JsonElement match) && match.GetInt64() >= view.Number("commitIndex");
+        return knows ? view.Number("term") : null;
     }
 
     private static string LastLine(string output) => output.TrimEnd().Split('\n')[^1];

@@ -1,3 +1,5 @@
+using System.Text.Json;
+
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Nodes that find each other through DNS, and members that come back at new addresses. The test runs its own name server; the nodes use
@@ -133,24 +135,24 @@ public sealed class DiscoveryTests
         HashSet<string?> ids = [];
         foreach (DiscoveringNode node in nodes)
         {
-            ids.Add((await node.Http.JsonAsync("/v1/status"))?.GetProperty("clusterId").GetString());
+            ids.Add((await node.Http.JsonAsync("/v1/status"))?.Text("clusterId"));
         }
 
         return ids.Count;
     }
 
     private static async Task<string?> RoleAsync(DiscoveringNode asked, string name)
-        => (await MemberAsync(asked.Http, name))?.GetProperty("role").GetString();
+        => (await MemberAsync(asked.Http, name))?.Text("role");
 
     private static Task<(string? Peer, string? Client)> AddressesAsync(TestNode asked, string name) => AddressesAsync(asked.Http, name);
 
     private static async Task<(string? Peer, string? Client)> AddressesAsync(NodeClient asked, string name)
-        => await MemberAsync(asked, name) is { } member ? (member.GetProperty("peer").GetString(), member.GetProperty("client").GetString()) : default;
+        => await MemberAsync(asked, name) is { } member ? (member.Text("peer"), member.Text("client")) : default;
 
-    private static async Task<System.Text.Json.JsonElement?> MemberAsync(NodeClient asked, string name)
+    private static async Task<JsonElement?> MemberAsync(NodeClient asked, string name)
         => await asked.JsonAsync("/v1/cluster") is { } view
-            && view.GetProperty("members").EnumerateArray()
-            .LastOrDefault(member => member.GetProperty("name").GetString() == name) is { ValueKind: System.Text.Json.JsonValueKind.Object } found
+            && view.Items("members")
+            .LastOrDefault(member => member.Text("name") == name) is { ValueKind: JsonValueKind.Object } found
             ? found : null;
 
     private static void Dispose(DiscoveringNode[] nodes)

@@ -25,7 +25,7 @@ public sealed class DoctorTests : IDisposable
         await PrintsAsync("n1, n2, n3 have the same state hash", "with rules version", "The clocks of n1, n2, n3 differ by");
         Dictionary<string, string> healthy = await BundleAsync("healthy");
         JsonElement members = JsonSerializer.Deserialize<JsonElement>(healthy["raftstore-debug/cluster.json"]).GetProperty("members");
-        Assert.All(members.EnumerateArray(), member => Assert.NotEmpty(member.GetProperty("version").GetString()!));
+        Assert.All(members.EnumerateArray(), member => Assert.NotEmpty(member.Text("version")!));
 
         cluster.Nodes[1].Kill();
         cluster.Nodes[2].Kill();
@@ -68,7 +68,7 @@ public sealed class DoctorTests : IDisposable
         await SendAsync(HttpMethod.Put, $"/v1/auth/users/{Planted}", $$"""{"password":"{{Planted}}","roles":["root"]}""");
         string created = await SendAsync(HttpMethod.Post, "/v1/auth/tokens", $$"""{"name":"{{Planted}}-token","roles":["root"]}""");
         await SendAsync(HttpMethod.Post, "/v1/auth/enable", "{}");
-        return JsonSerializer.Deserialize<JsonElement>(created).GetProperty("token").GetString()!;
+        return JsonSerializer.Deserialize<JsonElement>(created).Text("token")!;
 
         async Task<string> SendAsync(HttpMethod method, string path, string json)
         {

@@ -47,7 +47,7 @@ public sealed class FailoverTests
         Assert.True(response.Outcome != Outcome.Done || (response.Value == "during the pause" && response.Revision >= written.Revision), $"{response}");
         Assert.Equal("during the pause", (await cluster.GetAsync(paused, "k")).Value);
         await cluster.HoldsAsync($"{paused.Name} follows, or was elected again", async () => await paused.Http.JsonAsync("/v1/status") is { } status
-            && (status.GetProperty("role").GetString() == "follower" || status.GetProperty("term").GetInt64() > term + 1));
+            && (status.Text("role") == "follower" || status.Number("term") > term + 1));
     }
 
     [Theory]
@@ -108,7 +108,7 @@ public sealed class FailoverTests
         NodeResponse write = await leader.Http.PutAsync("k", "alone");
         Assert.NotEqual(Outcome.Done, write.Outcome);
         await cluster.HoldsAsync("it gives up leading", async () =>
-            await leader.Http.JsonAsync("/v1/status") is { } status && status.GetProperty("role").GetString() != "leader");
+            await leader.Http.JsonAsync("/v1/status") is { } status && status.Text("role") != "leader");
         Assert.Equal((Outcome.NotApplied, 503), await leader.Http.PutAsync("k", "still alone") is var refused ? (refused.Outcome, refused.Status) : default);
     }
 

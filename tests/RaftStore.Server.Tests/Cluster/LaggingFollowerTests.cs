@@ -9,7 +9,7 @@ public sealed class LaggingFollowerTests
     public async Task Follower_DownForAWhile_CatchesUpFromTheLog()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
-        TestNode follower = (await cluster.FollowersAsync())[0];
+        TestNode follower = await cluster.FollowerAsync();
         follower.Kill();
         TestNode other = cluster.Nodes.First(node => node != follower);
         for (int i = 0; i < 50; i++)
@@ -92,7 +92,7 @@ public sealed class LaggingFollowerTests
     public async Task Follower_BehindTheOldestEntry_CatchesUpBySnapshot()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, "--snapshot-log-size", "1048576");
-        TestNode follower = (await cluster.FollowersAsync())[0];
+        TestNode follower = await cluster.FollowerAsync();
         TestNode[] others = [.. cluster.Nodes.Where(node => node != follower)];
         await cluster.PutAsync(others[0], "first", "before");
         await cluster.HoldsAsync($"{follower.Name} has the first write", async () => (await follower.Http.GetAsync("first", "stale")).Value == "before");

@@ -43,11 +43,11 @@ public sealed class ManyKeysTests
         Assert.Equal(groups * KeysOfGroup, await TestCluster.StatusNumberAsync(leader, "keys"));
 
         using HttpClient http = new() { Timeout = TimeSpan.FromMinutes(5) };
-        int[] statuses = await Task.WhenAll(Enumerable.Range(0, groups).Select(async group =>
+        int[] statuses = await Concurrently.RunAsync(groups, async group =>
         {
             using HttpResponseMessage response = await http.DeleteAsync($"{leader.ClientAddress}/v1/kv?prefix={PrefixOf(group)}");
             return (int)response.StatusCode;
-        }));
+        });
 
         Assert.All(statuses, status => Assert.Equal(200, status));
         Assert.Equal((leader.Name, term), ((await cluster.LeaderAsync()).Name, await cluster.TermAsync()));

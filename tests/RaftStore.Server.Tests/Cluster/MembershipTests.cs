@@ -1,3 +1,4 @@
+using System.Text.Json;
 using RaftStore.Cluster.Tests.Chaos;
 using RaftStore.Simulation.Clients;
 
@@ -26,7 +27,7 @@ public sealed class MembershipTests
         await load.DoneAsync(100);
 
         // Replace a dead node that has lost its disk.
-        TestNode lost = (await cluster.FollowersAsync())[0];
+        TestNode lost = await cluster.FollowerAsync();
         lost.Kill();
         TestNode replacement = await cluster.JoinAsync(lost.Name, replaced: lost);
         await load.DoneAsync(100);
@@ -41,7 +42,7 @@ public sealed class MembershipTests
         Assert.Equal(0, await cluster.RemoveAsync(await cluster.LeaderAsync()));
         await load.DoneAsync(100);
         Assert.Equal(0, await cluster.RemoveAsync(await cluster.LeaderAsync()));
-        TestNode restarted = (await cluster.FollowersAsync())[0];
+        TestNode restarted = await cluster.FollowerAsync();
         restarted.Kill();
         restarted.Start();
         await cluster.AllReadyAsync();
@@ -75,8 +76,8 @@ public sealed class MembershipTests
         }
 
         await load.StopAsync();
-        System.Text.Json.JsonElement members = (await cluster.Nodes[0].Http.JsonAsync("/v1/cluster"))!.Value.GetProperty("members");
-        Assert.Equal(["4", "5", "6"], members.EnumerateArray().Select(member => member.GetProperty("id").GetString()));
+        JsonElement members = (await cluster.Nodes[0].Http.JsonAsync("/v1/cluster"))!.Value.GetProperty("members");
+        Assert.Equal(["4", "5", "6"], members.EnumerateArray().Select(member => member.Text("id")));
         await load.CheckAsync();
     }
 
@@ -86,14 +87,14 @@ public sealed class MembershipTests
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode asked = cluster.Nodes[0];
 
-        Assert.Equal(200, (await asked.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members?force=true", """{"name":"n9","peer":"127.0.0.1:9"}""")).Status);
+        await asked.Http.ExpectOkAsync(HttpMethod.Post, "/v1/cluster/members?force=true", """{"name":"n9","peer":"127.0.0.1:9"}""");
         (int status, string body) = await asked.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n9/promote", null);
 
         Assert.Equal(409, status);
         Assert.Contains("does not respond", body);
         Assert.Equal("learner", await cluster.RoleOfAsync("n9"));
         await cluster.PutAsync(asked, "k", "v");
-        Assert.Equal(200, (await asked.Http.SendJsonAsync(HttpMethod.Delete, "/v1/cluster/members/n9", null)).Status);
+        await asked.Http.ExpectOkAsync(HttpMethod.Delete, "/v1/cluster/members/n9");
     }
 
     [Fact]
@@ -114,16 +115,16 @@ public sealed class MembershipTests
         Assert.Contains("of cluster ", body);
 
         // A member's address may be changed while it is down, but not to the address of another node.
-        TestNode down = (await cluster.FollowersAsync())[0];
+        TestNode down = await cluster.FollowerAsync();
         asked = cluster.Nodes.First(node => node != down).Http;
         down.Kill();
         (status, body) = await asked.SendJsonAsync(HttpMethod.Patch, $"/v1/cluster/members/{down.Name}", $$"""{"peer":"{{foreign.Nodes[0].PeerAddress}}"}""");
         Assert.Equal(409, status);
         Assert.Equal(200, (await asked.SendJsonAsync(HttpMethod.Patch, $"/v1/cluster/members/{down.Name}", $$"""{"peer":"127.0.0.1:{{silent}}"}""")).Status);
 
-        System.Text.Json.JsonElement members = (await asked.JsonAsync("/v1/cluster"))!.Value.GetProperty("members");
+        JsonElement members = (await asked.JsonAsync("/v1/cluster"))!.Value.GetProperty("members");
         Assert.Equal(3, members.GetArrayLength());
-        Assert.Contains(members.EnumerateArray(), member => member.GetProperty("peer").GetString() == $"127.0.0.1:{silent}");
+        Assert.Contains(members.EnumerateArray(), member => member.Text("peer") == $"127.0.0.1:{silent}");
     }
 
     [Fact]
@@ -155,7 +156,7 @@ public sealed class MembershipTests
     public async Task Member_RemovedWhileDown_ExitsWithZeroOnReturn()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
-        TestNode away = (await cluster.FollowersAsync())[0];
+        TestNode away = await cluster.FollowerAsync();
         away.Kill();
         TestNode asked = cluster.Nodes.First(node => node != away);
         await cluster.HoldsAsync("it is removed",
@@ -216,7 +217,7 @@ public sealed class MembershipTests
             "--peer-listen", lost.PeerAddress, "--join", member.ClientAddress, "--rejoin"]);
 
         await Eventually.HoldsAsync("the third n3 has replaced both", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
-            && status.GetProperty("members").EnumerateArray().Select(one => $"{one.GetProperty("id")} {one.GetProperty("role")}").ToArray()
+            && status.Items("members").Select(one => $"{one.GetProperty("id")} {one.GetProperty("role")}").ToArray()
                 is ["1 voter", "2 voter", "5 voter"], () => empty.Output);
         Assert.Equal("kept", (await cluster.GetAsync(lost, "k")).Value);
     }
@@ -234,7 +235,7 @@ public sealed class MembershipTests
         using IRunningProgram empty = Launchers.Any.Start([.. lost.Arguments, "--rejoin"]);
 
         await Eventually.HoldsAsync("n2 is a permanent learner with a new id", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
-            && status.GetProperty("members").EnumerateArray().Last() is var last && last.GetProperty("id").GetString() == "3"
+            && status.Items("members").Last() is var last && last.Text("id") == "3"
             && last.TryGetProperty("autoPromote", out var promotes) && !promotes.GetBoolean(), () => empty.Output);
     }
 

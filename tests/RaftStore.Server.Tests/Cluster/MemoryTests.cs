@@ -24,7 +24,7 @@ public sealed class MemoryTests
         cluster.Nodes[2].Start();
         await cluster.AllReadyAsync();
         await cluster.HoldsAsync("the quota follows it",
-            async () => (await poor.Http.JsonAsync("/v1/status"))!.Value.GetProperty("quota").GetProperty("limitBytes").GetInt64() == 96 << 20);
+            async () => (await poor.Http.JsonAsync("/v1/status"))!.Value.GetProperty("quota").Number("limitBytes") == 96 << 20);
         var load = new Filling();
 
         await cluster.HoldsAsync("nothing but refusals", async () => await load.WriteAsync(cluster, 8) == 0, Deadline);
@@ -32,7 +32,7 @@ public sealed class MemoryTests
         Assert.Equal(100, load.Acknowledged.Count);
         Assert.All(load.Refused,
             response => Assert.True(response.Status == 507 && response.Body.Contains("--max-memory"), $"{response}"));
-        Assert.Equal(256 << 20, (await poor.Http.JsonAsync("/v1/status"))!.Value.GetProperty("memory").GetProperty("limitBytes").GetInt64());
+        Assert.Equal(256 << 20, (await poor.Http.JsonAsync("/v1/status"))!.Value.GetProperty("memory").Number("limitBytes"));
         await load.IsReadAsync(cluster, poor);
 
         // Do what the refusal suggests. No compaction is needed.
@@ -57,7 +57,7 @@ public sealed class MemoryTests
         await cluster.HoldsAsync("it refuses", async () => await node.Http.IsReadyAsync() && await load.WriteAsync(cluster, 1) == 0, Deadline);
 
         await load.IsReadAsync(cluster, node);
-        Assert.Equal(200, (await node.Http.SendJsonAsync(HttpMethod.Delete, "/v1/kv?prefix=fill/", null)).Status);
+        await node.Http.ExpectOkAsync(HttpMethod.Delete, "/v1/kv?prefix=fill/");
         await cluster.HoldsAsync("it takes puts again", async () => (await node.Http.PutAsync("after", "v")).Outcome == Outcome.Done, Deadline);
     }
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.Json;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -105,7 +106,7 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         }
     }
 
-    private static string LeaderIn(string status) => System.Text.Json.JsonDocument.Parse(status).RootElement.GetProperty("leader").GetString() ?? "";
+    private static string LeaderIn(string status) => JsonElement.Parse(status).Text("leader") ?? "";
 
     private static async Task UntilAsync(Func<Task<bool>> condition, string expectation)
     {

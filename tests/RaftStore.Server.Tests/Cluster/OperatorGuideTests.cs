@@ -9,9 +9,9 @@ public sealed class OperatorGuideTests : IDisposable
 {
     private const string Mark = "-- next example --";
 
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-operator-");
+    private readonly TempDirectory _directory = new();
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public Task TlsAndUsers_EveryExample_PrintsWhatIsShown() => FollowAsync("tls", "users");
@@ -55,7 +55,7 @@ public sealed class OperatorGuideTests : IDisposable
     {
         foreach ((string name, string program) in new[] { ("kvctl", ServerProgram.KvctlPath), ("raftstore", ServerProgram.DllPath) })
         {
-            string path = Path.Combine(_directory.FullName, name);
+            string path = _directory.PathOf(name);
             await File.WriteAllTextAsync(path, $"#!/bin/bash\nexec '{ServerProgram.DotnetPath}' '{program}' \"$@\"\n");
             File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         }
@@ -65,7 +65,7 @@ public sealed class OperatorGuideTests : IDisposable
             WorkingDirectory = _directory.FullName,
             Environment =
             {
-                ["XDG_CONFIG_HOME"] = Path.Combine(_directory.FullName, "config"),
+                ["XDG_CONFIG_HOME"] = _directory.PathOf("config"),
                 ["KVCTL_TIMEOUT"] = "2m",
                 ["RAFTSTORE_ELECTION_TIMEOUT_MIN"] = "6s",
                 ["RAFTSTORE_ELECTION_TIMEOUT_MAX"] = "7s",

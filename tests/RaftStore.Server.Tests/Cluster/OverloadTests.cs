@@ -27,7 +27,7 @@ public sealed class OverloadTests
         long term = await cluster.TermAsync();
         foreach (TestNode follower in followers)
         {
-            Assert.Equal(200, (await follower.Http.SendJsonAsync(HttpMethod.Post, "/v1/faults", """{"stallLogMs":600000}""")).Status);
+            await follower.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", """{"stallLogMs":600000}""");
         }
 
         using var http = new HttpClient { Timeout = TimeSpan.FromMinutes(5) };
@@ -53,7 +53,7 @@ public sealed class OverloadTests
 
         foreach (TestNode follower in followers)
         {
-            Assert.Equal(200, (await follower.Http.SendJsonAsync(HttpMethod.Delete, "/v1/faults", null)).Status);
+            await follower.Http.ExpectOkAsync(HttpMethod.Delete, "/v1/faults");
         }
 
         (string Key, int Status)[] ends = await Task.WhenAll(writes);

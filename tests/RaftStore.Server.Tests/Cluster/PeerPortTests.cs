@@ -81,9 +81,9 @@ public sealed class PeerPortTests
     }
 
     private static async Task<ulong> ClusterIdAsync(TestNode node)
-        => ulong.Parse((await node.Http.JsonAsync("/v1/cluster"))!.Value.GetProperty("clusterId").GetString()!, NumberStyles.HexNumber,
+        => ulong.Parse((await node.Http.JsonAsync("/v1/cluster"))!.Value.Text("clusterId")!, NumberStyles.HexNumber,
             CultureInfo.InvariantCulture);
 
     private static async Task<long> HeapBytesAsync(TestNode node)
-        => (await node.Http.JsonAsync("/v1/status"))!.Value.GetProperty("memory").GetProperty("usedBytes").GetInt64();
+        => (await node.Http.JsonAsync("/v1/status"))!.Value.GetProperty("memory").Number("usedBytes");
 }

@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>A cluster that lost its majority for good, and <c>raftstore recover</c>.</summary>
@@ -7,7 +9,7 @@ public sealed class RecoverTests
     public async Task LastMember_Recovered_IsAClusterWithAllItsData()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
-        TestNode left = (await cluster.FollowersAsync())[0];
+        TestNode left = await cluster.FollowerAsync();
         string oldCluster = await ClusterIdAsync(left.Http);
         long revision = 0;
         for (int i = 0; i < 50; i++)
@@ -94,11 +96,11 @@ public sealed class RecoverTests
             ? true : throw new InvalidOperationException($"Not '{says}', but:\n{process.Output}"));
     }
 
-    private static async Task<string> ClusterIdAsync(NodeClient node) => (await node.JsonAsync("/v1/cluster"))!.Value.GetProperty("clusterId").GetString()!;
+    private static async Task<string> ClusterIdAsync(NodeClient node) => (await node.JsonAsync("/v1/cluster"))!.Value.Text("clusterId")!;
 
     /// <summary>Every file with its length and the hash of its content.</summary>
     private static string Describe(string directory)
         => string.Join('\n', Directory.EnumerateFiles(directory, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
         .Select(path =>
-            $"{path} {new FileInfo(path).Length} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(path)))}"));
+            $"{path} {new FileInfo(path).Length} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))}"));
 }

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
 using RaftStore.Raft;
@@ -68,7 +69,7 @@ public sealed class RepairTests
         await cluster.HoldsAsync("the status is good", async () => (await InProcessKvctl.RunAsync("status", "--endpoints", right.ClientAddress)).Code == 0);
     }
 
-    private static async Task<string?> PhaseAsync(TestNode node) => (await node.Http.JsonAsync("/v1/status"))?.GetProperty("phase").GetString();
+    private static async Task<string?> PhaseAsync(TestNode node) => (await node.Http.JsonAsync("/v1/status"))?.Text("phase");
 
     /// <summary>Writes a snapshot with valid checksums in which that key has a different value, as a bug in the state machine could do.</summary>
     private static void GiveAnotherState(string path, string key, string value)
@@ -84,9 +85,9 @@ public sealed class RepairTests
             foreach (Entry entry in batch)
             {
                 ReadOnlySpan<byte> command = entry.Kind == EntryKind.Command ? entry.Payload : default;
-                bool isIt = command.IndexOf(System.Text.Encoding.UTF8.GetBytes(key)) >= 0;
+                bool isIt = command.IndexOf(Encoding.UTF8.GetBytes(key)) >= 0;
                 store.Apply(entry.Id.Index, batch.ClusterTimeMs, isIt
-                    ? PutCommand.Encode(System.Text.Encoding.UTF8.GetBytes(key), System.Text.Encoding.UTF8.GetBytes(value)) : command);
+                    ? PutCommand.Encode(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value)) : command);
             }
 
             last = batch;

@@ -15,9 +15,9 @@ public sealed class SlowDiskTests
     public async Task FollowersDisk_Hangs_ItStillServesReadsAndWrites()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, "--enable-fault-injection");
-        TestNode follower = (await cluster.FollowersAsync())[0];
+        TestNode follower = await cluster.FollowerAsync();
         await cluster.PutAsync(follower, "k", "before");
-        Assert.Equal(200, (await follower.Http.SendJsonAsync(HttpMethod.Post, "/v1/faults", $$"""{"stallLogMs":{{HangMs}}}""")).Status);
+        await follower.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", $$"""{"stallLogMs":{{HangMs}}}""");
         for (int i = 0; i < 100; i++)
         {
             string value = i.ToString();

@@ -12,7 +12,7 @@ public sealed class SnapshotTests
         string file = Path.Combine(cluster.Directory, "backup.snap");
         string data = Path.Combine(cluster.Directory, "restored");
         TestNode leader = await cluster.LeaderAsync();
-        TestNode follower = (await cluster.FollowersAsync())[0];
+        TestNode follower = await cluster.FollowerAsync();
         List<long> revisions = [(await cluster.PutAsync(leader, "k", "0")).Revision];
         using var enough = new CancellationTokenSource();
         Task writing = Task.Run(async () =>
@@ -28,8 +28,8 @@ public sealed class SnapshotTests
         await writing;
         Assert.True(code == 0, output);
         JsonElement saved = JsonSerializer.Deserialize<JsonElement>(output);
-        long revision = saved.GetProperty("revision").GetInt64();
-        string oldCluster = saved.GetProperty("clusterId").GetString()!;
+        long revision = saved.Number("revision");
+        string oldCluster = saved.Text("clusterId")!;
 
         (code, output) = await InProcessKvctl.RunAsync("snapshot", "restore", file, "--data", data, "--name", "r1");
         Assert.True(code == 0, output);
@@ -44,7 +44,7 @@ public sealed class SnapshotTests
         Assert.InRange(read.Revision, revision + 1_000_000_000, long.MaxValue);
         Assert.Equal(read.Revision + 1, (await node.PutAsync("k", "after")).Revision);
         JsonElement members = (await node.JsonAsync("/v1/cluster"))!.Value;
-        Assert.NotEqual(oldCluster, members.GetProperty("clusterId").GetString());
-        Assert.Equal("r1", members.GetProperty("members").EnumerateArray().Single().GetProperty("name").GetString());
+        Assert.NotEqual(oldCluster, members.Text("clusterId"));
+        Assert.Equal("r1", members.Items("members").Single().Text("name"));
     }
 }

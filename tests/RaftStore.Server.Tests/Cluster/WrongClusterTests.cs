@@ -12,7 +12,7 @@ public sealed class WrongClusterTests
         using TestCluster other = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode first = meant.Nodes[0];
         TestNode second = other.Nodes[0];
-        string otherId = (await second.Http.JsonAsync("/v1/cluster"))!.Value.GetProperty("clusterId").GetString()!;
+        string otherId = (await second.Http.JsonAsync("/v1/cluster"))!.Value.Text("clusterId")!;
         string[] put = ["put", "k", "v", "--endpoints", $"{first.ClientAddress},{second.ClientAddress}"];
 
         (int code, string output) = await InProcessKvctl.RunAsync(put);

@@ -42,14 +42,14 @@ public sealed class EtcdCornerTests : IAsyncLifetime
             await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("k"), Value = new byte[1_600_000] }));
 
         async Task<int> CountPagesAsync(string more) =>
-            (await OneNode.JsonAsync(await _server.Client.GetAsync("/v1/kv?prefix=k&limit=1&keys_only=true" + more)))["cursor"] is { } cursor
+            (await _server.Client.GetAsync("/v1/kv?prefix=k&limit=1&keys_only=true" + more).JsonAsync())["cursor"] is { } cursor
                 ? 1 + await CountPagesAsync($"&cursor={cursor}") : 1;
     }
 
     [Fact]
     public async Task Keys_TwentyThousandWithOneLease_AreWrittenReadAndRevoked()
     {
-        long lease = (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id;
+        long lease = await _etcd.GrantAsync(600);
 
         // 60 nested transactions and 60 puts in each are 120 operations, as etcd counts.
         foreach (int[] batch in Enumerable.Range(0, 20_000).Chunk(3600))
@@ -73,7 +73,7 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         await TxnAsync(new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = new byte[1], RangeEnd = new byte[1] } }, Put("k"));
 
         Assert.Equal([(EventType.Delete, 3L, 0L), (EventType.Put, 3L, 1L)],
-            (await NextAsync(watch)).Events!.Select(change => (change.Type, change.Kv!.ModRevision, change.Kv.Version)));
+            (await watch.NextAsync()).Events!.Select(change => (change.Type, change.Kv!.ModRevision, change.Kv.Version)));
     }
 
     // Clients refuse a message above 4 MiB by default.
@@ -91,11 +91,11 @@ public sealed class EtcdCornerTests : IAsyncLifetime
     [Fact]
     public async Task Watches_ThreeHundredStreamsOfOneConnection_AllGetAPut()
     {
-        var watches = await Task.WhenAll(Enumerable.Range(0, 300).Select(_ => WatchAsync(new WatchCreateRequest { Key = Bytes("k") })));
+        var watches = await Concurrently.RunAsync(300, _ => WatchAsync(new WatchCreateRequest { Key = Bytes("k") }));
 
         await _etcd.PutAsync("k", "v");
 
-        Assert.All(await Task.WhenAll(watches.Select(NextAsync)), message => Assert.Single(message.Events!));
+        Assert.All(await Task.WhenAll(watches.Select(EtcdStreams.NextAsync)), message => Assert.Single(message.Events!));
     }
 
     [Fact]
@@ -107,10 +107,10 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         await _etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = await _etcd.PutAsync("k", "2") });
 
         using var watch = await WatchAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = 2 });
-        Assert.Equal((true, 3), (await NextAsync(watch) is var compacted && compacted.Canceled, compacted.CompactRevision));
+        Assert.Equal((true, 3), (await watch.NextAsync() is var compacted && compacted.Canceled, compacted.CompactRevision));
         await watch.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest() });
 
-        Assert.Equal((true, 0), (await NextAsync(watch) is var canceled && canceled.Canceled, canceled.CompactRevision));
+        Assert.Equal((true, 0), (await watch.NextAsync() is var canceled && canceled.Canceled, canceled.CompactRevision));
     }
 
     [Fact]
@@ -147,7 +147,7 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         await EnableAuthAsync(_etcd);
 
         await LogInAsync(_etcd, "a@b.example", "hashed");
-        await Task.WhenAll(Enumerable.Range(0, 30).Select(_ => LogInAsync(_etcd, "system:node:a", "plain")));
+        await Concurrently.RunAsync(30, _ => LogInAsync(_etcd, "system:node:a", "plain"));
 
         // The difference: etcd lets anybody in as this user.
         Assert.Equal(StatusCode.InvalidArgument, (await _etcd.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "empty" })).Code);
@@ -163,8 +163,8 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         for (int i = 0; i < 2; i++)
         {
             await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
-            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
-            WatchResponse refused = await NextAsync(stream);
+            await stream.CreateAsync(new WatchCreateRequest { Key = Bytes("k") });
+            WatchResponse refused = await stream.NextAsync();
             Assert.Equal((true, true, -1, "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"),
                 (refused.Created, refused.Canceled, refused.WatchId, refused.CancelReason));
         }
@@ -173,7 +173,7 @@ public sealed class EtcdCornerTests : IAsyncLifetime
     [Fact]
     public async Task Calls_WithoutThePermission_GetNoLeasesAndNoMemory()
     {
-        await _etcd.PutAsync("k", "v", (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id);
+        await _etcd.PutAsync("k", "v", await _etcd.GrantAsync(600));
         await _etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "ada", Password = "hers" });
         await EnableAuthAsync(_etcd);
         using StringContent watches = new(string.Concat(Enumerable.Repeat("""{"create_request":{"key":"aw=="}}""", 1000)));
@@ -194,8 +194,8 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         Metadata used = await LogInAsync(etcd, "root", "secret");
         long lease = (await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 6 }, used)).Id;
 
-        await TestServer.UntilAsync(
-            async () => (await etcd.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = lease }, used)).Ttl == -1, "6 s have passed");
+        await Eventually.HoldsAsync(
+            "6 s have passed", async () => (await etcd.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = lease }, used)).Ttl == -1);
 
         Assert.Equal(StatusCode.Unauthenticated, (await etcd.RefusalAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") }, unused)).Code);
     }
@@ -249,7 +249,7 @@ public sealed class EtcdCornerTests : IAsyncLifetime
 
         Assert.Equal(status, await PostAsync("/v3/lock/lock", Lock, ("Grpc-Timeout", timeout)));
 
-        await TestServer.UntilAsync(async () => (await _etcd.ListAsync("k/")).Count == 1, "the waiter has left the queue");
+        await Eventually.HoldsAsync("the waiter has left the queue", async () => (await _etcd.ListAsync("k/")).Count == 1);
     }
 
     // A difference: in etcd, such a comparison holds.
@@ -284,8 +284,8 @@ public sealed class EtcdCornerTests : IAsyncLifetime
     private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> WatchAsync(WatchCreateRequest create)
     {
         var stream = _etcd.Open(EtcdMethods.Watch);
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
-        Assert.True((await NextAsync(stream)).Created);
+        await stream.CreateAsync(create);
+        Assert.True((await stream.NextAsync()).Created);
         return stream;
     }
 }

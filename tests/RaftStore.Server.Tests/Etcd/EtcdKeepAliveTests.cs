@@ -1,6 +1,5 @@
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;
-using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Etcd;
 
@@ -16,7 +15,7 @@ public sealed class EtcdKeepAliveTests
         await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = 7, Ttl = 3600 });
 
         // A slow machine may send both renewals through the log, so try until it does not.
-        await TestServer.UntilAsync(async () =>
+        await Eventually.HoldsAsync("the second response has a shorter TTL", async () =>
         {
             (await server.Client.DeleteAsync("/v1/faults")).Dispose();
             (await server.Client.PostAsync("/v1/leases/7/keepalive", null)).Dispose();
@@ -26,8 +25,8 @@ public sealed class EtcdKeepAliveTests
             await renewals.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = 8 });
             await renewals.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = 7 });
 
-            Assert.Equal(8, (await NextAsync(renewals)).Id);
-            return (await NextAsync(renewals)).Ttl is > 3000 and < 3600;
-        }, "the second response has a shorter TTL");
+            Assert.Equal(8, (await renewals.NextAsync()).Id);
+            return (await renewals.NextAsync()).Ttl is > 3000 and < 3600;
+        });
     }
 }

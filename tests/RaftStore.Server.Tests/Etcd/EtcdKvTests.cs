@@ -22,7 +22,7 @@ public sealed class EtcdKvTests(OneNode node) : IDisposable, IClassFixture<OneNo
 
         Assert.Equal((first + 1, "one"), (put.Header!.Revision, Text(put.PrevKv!.Value)));
         Assert.All([put.Header.ClusterId, put.Header.MemberId, put.Header.RaftTerm], number => Assert.NotEqual(0UL, number));
-        KeyValue item = Assert.Single((await _etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes(key) })).Kvs!);
+        KeyValue item = Assert.Single((await _etcd.GetAsync(key)).Kvs!);
         Assert.Equal((first, first + 1, 2L, "two"), (item.CreateRevision, item.ModRevision, item.Version, Text(item.Value)));
         Assert.Equal("two", await node.Client.GetStringAsync("/v1/kv/" + key));
     }
@@ -112,7 +112,7 @@ public sealed class EtcdKvTests(OneNode node) : IDisposable, IClassFixture<OneNo
         await _etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes(key), Value = Bytes("other"), IgnoreLease = true });
         await _etcd.CallAsync(EtcdMethods.Put, keepsValue);
 
-        KeyValue item = Assert.Single((await _etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes(key) })).Kvs!);
+        KeyValue item = Assert.Single((await _etcd.GetAsync(key)).Kvs!);
         Assert.Equal(("other", 0L), (Text(item.Value), item.Lease));
         Assert.Equal((StatusCode.InvalidArgument, "etcdserver: value is provided"),
             await _etcd.RefusalAsync(EtcdMethods.Put, keepsValue with { Value = Bytes("x") }));
@@ -130,11 +130,11 @@ public sealed class EtcdKvTests(OneNode node) : IDisposable, IClassFixture<OneNo
         using var renewals = _etcd.Open(EtcdMethods.LeaseKeepAlive);
         await renewals.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = Id });
         await renewals.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = 123456789 });
-        Assert.Equal((Id, 100L), (await NextAsync(renewals) is var renewed ? renewed.Id : 0, renewed.Ttl));
-        Assert.Equal(0, (await NextAsync(renewals)).Ttl);
+        Assert.Equal((Id, 100L), (await renewals.NextAsync() is var renewed ? renewed.Id : 0, renewed.Ttl));
+        Assert.Equal(0, (await renewals.NextAsync()).Ttl);
         LeaseTimeToLiveResponse life = await _etcd.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = Id, Keys = true });
         Assert.Equal([prefix + "a", prefix + "b"], life.Keys!.Select(key => Text(key)));
-        Assert.Equal("-7", (string?)(await OneNode.JsonAsync(await node.Client.GetAsync("/v1/leases/-7")))["id"]);
+        Assert.Equal("-7", (string?)(await node.Client.GetAsync("/v1/leases/-7").JsonAsync())["id"]);
 
         LeaseRevokeResponse revoked = await _etcd.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = Id });
 

@@ -43,12 +43,12 @@ public sealed class EtcdMaintenanceTests
         using var first = await AskForSnapshotAsync(etcd);
         using (var second = await AskForSnapshotAsync(etcd))
         {
-            await Task.WhenAll(NextAsync(first), NextAsync(second));
+            await Task.WhenAll(first.NextAsync(), second.NextAsync());
 
             Assert.Equal(HttpStatusCode.ServiceUnavailable, (await server.Client.GetAsync("/v1/snapshot")).StatusCode);
         }
 
-        await TestServer.UntilAsync(async () => (await server.Client.GetAsync("/v1/snapshot")).IsSuccessStatusCode, "a place is free");
+        await Eventually.HoldsAsync("a place is free", async () => (await server.Client.GetAsync("/v1/snapshot")).IsSuccessStatusCode);
     }
 
     [Fact]
@@ -91,7 +91,7 @@ public sealed class EtcdMaintenanceTests
         NodeHost host = server.Service<NodeHost>();
         await host.Replica!.WriteAsync(new PutCommand("k"u8, new byte[200_000]).Encode(), host.Clock.NowMs + 60_000);
 
-        await TestServer.UntilAsync(() => HasAlarmAsync(etcd, AlarmAction.Get), "the alarm is raised");
+        await Eventually.HoldsAsync("the alarm is raised", () => HasAlarmAsync(etcd, AlarmAction.Get));
     }
 
     private static async Task<AsyncDuplexStreamingCall<EmptyRequest, SnapshotResponse>> AskForSnapshotAsync(EtcdCaller etcd)

@@ -33,8 +33,8 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
 
         Assert.StartsWith(OneNode.Key() + "/", Text((await last).Key));
 
-        Task WaitingAsync(int keys) => TestServer.UntilAsync(
-            async () => (await _etcd.ListAsync(nameof(Lock_WaitingClientLeaves_TheNextGetsIt) + "/")).Count == keys, $"{keys} keys are in the queue");
+        Task WaitingAsync(int keys) => Eventually.HoldsAsync(
+            $"{keys} keys are in the queue", async () => (await _etcd.ListAsync(nameof(Lock_WaitingClientLeaves_TheNextGetsIt) + "/")).Count == keys);
     }
 
     [Fact]
@@ -64,9 +64,9 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
     {
         ReadOnlyMemory<byte> name = Bytes(OneNode.Key());
         await _etcd.CallAsync(EtcdMethods.Lock, new LockRequest { Name = name });
-        long lease = (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id;
+        long lease = await _etcd.GrantAsync(600);
         Task<(StatusCode, string Message)> waiting = _etcd.RefusalAsync(EtcdMethods.Lock, new LockRequest { Name = name, Lease = lease });
-        await TestServer.UntilAsync(async () => (await _etcd.ListAsync(Text(name) + "/")).Count == 2, "it waits");
+        await Eventually.HoldsAsync("it waits", async () => (await _etcd.ListAsync(Text(name) + "/")).Count == 2);
 
         await _etcd.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease });
 
@@ -76,7 +76,7 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
     [Fact]
     public async Task Lock_TwiceWithOneLease_KeepsItsKey()
     {
-        long lease = (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 600 })).Id;
+        long lease = await _etcd.GrantAsync(600);
         LockRequest request = new() { Name = Bytes(OneNode.Key()), Lease = lease };
 
         LockResponse first = await _etcd.CallAsync(EtcdMethods.Lock, request);
@@ -94,10 +94,10 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
         using var observer = _etcd.Open(EtcdMethods.Observe);
         await observer.RequestStream.WriteAsync(new LeaderRequest { Name = name });
         await observer.RequestStream.CompleteAsync();
-        Assert.Equal("first", Text((await NextAsync(observer)).Kv!.Value));
+        Assert.Equal("first", Text((await observer.NextAsync()).Kv!.Value));
 
-        await Task.WhenAll(Enumerable.Range(0, 20).Select(
-            i => _etcd.CallAsync(EtcdMethods.Proclaim, new ProclaimRequest { Leader = leader, Value = Bytes($"{i}") })));
+        await Concurrently.RunAsync(20,
+            i => _etcd.CallAsync(EtcdMethods.Proclaim, new ProclaimRequest { Leader = leader, Value = Bytes($"{i}") }));
 
         Assert.Equal(Enumerable.Range(2, 20), await observer.ResponseStream.ReadAllAsync().Take(20).Select(seen => (int)seen.Kv!.Version).ToListAsync());
     }
@@ -108,15 +108,15 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
         ReadOnlyMemory<byte> name = Bytes(OneNode.Key() + callers);
         LockResponse first = await LockAsync();
         int holders = 0;
-        Task all = Task.WhenAll(Enumerable.Range(0, callers).Select(async _ =>
+        Task all = Concurrently.RunAsync(callers, async _ =>
         {
             LockResponse held = await LockAsync();
             Assert.Equal(1, Interlocked.Increment(ref holders));
             await shared.PutAsync("turn", "");
             Interlocked.Decrement(ref holders);
             await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = held.Key });
-        }));
-        await TestServer.UntilAsync(async () => (await _etcd.ListAsync(Text(name) + "/")).Count == callers + 1, "all wait");
+        });
+        await Eventually.HoldsAsync("all wait", async () => (await _etcd.ListAsync(Text(name) + "/")).Count == callers + 1);
 
         await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
 
@@ -124,6 +124,6 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
 
         // The lease that the server would grant lasts a minute, and on a busy machine the last caller waits longer.
         async Task<LockResponse> LockAsync() => await shared.CallAsync(EtcdMethods.Lock,
-            new LockRequest { Name = name, Lease = (await shared.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 3600 })).Id });
+            new LockRequest { Name = name, Lease = await shared.GrantAsync(3600) });
     }
 }

@@ -19,10 +19,10 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
         long first = await _etcd.PutAsync(prefix + "a", "1");
         using var stream = _etcd.Open(EtcdMethods.Watch);
         await CreateAsync(stream, Of(prefix) with { StartRevision = first, PrevKv = true });
-        Assert.Equal((0L, true), (await NextAsync(stream) is var created ? created.WatchId : -9, created.Created));
-        Assert.Equal(first, Assert.Single((await NextAsync(stream)).Events!).Kv!.ModRevision);
+        Assert.Equal((0L, true), (await stream.NextAsync() is var created ? created.WatchId : -9, created.Created));
+        Assert.Equal(first, Assert.Single((await stream.NextAsync()).Events!).Kv!.ModRevision);
         await CreateAsync(stream, new WatchCreateRequest { Key = Bytes(prefix + "b") });
-        Assert.Equal((1L, true), (await NextAsync(stream) is var second ? second.WatchId : -9, second.Created));
+        Assert.Equal((1L, true), (await stream.NextAsync() is var second ? second.WatchId : -9, second.Created));
 
         // One revision is one response for each watch, with all of its changes in the order of their keys.
         TxnResponse written = await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest
@@ -33,7 +33,7 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
                 new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes(prefix + "a") } },
             ],
         });
-        WatchResponse[] both = [await NextAsync(stream), await NextAsync(stream)];
+        WatchResponse[] both = [await stream.NextAsync(), await stream.NextAsync()];
 
         List<Event> all = both.Single(response => response.WatchId == 0).Events!;
         Assert.Equal([(EventType.Put, prefix + "b"), (EventType.Delete, prefix + "a")], all.Select(change => (change.Type, Text(change.Kv!.Key))));
@@ -41,7 +41,7 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
         Assert.Equal("2", Text(Assert.Single(both.Single(response => response.WatchId == 1).Events!).Kv!.Value));
 
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 1 } });
-        Assert.Equal((1L, true), (await NextAsync(stream) is var canceled ? canceled.WatchId : -9, canceled.Canceled));
+        Assert.Equal((1L, true), (await stream.NextAsync() is var canceled ? canceled.WatchId : -9, canceled.Canceled));
     }
 
     [Fact]
@@ -49,11 +49,11 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
     {
         using var stream = _etcd.Open(EtcdMethods.Watch);
         await CreateAsync(stream, new WatchCreateRequest { Key = Bytes("b"), RangeEnd = Bytes("a") });
-        WatchResponse refused = await NextAsync(stream);
+        WatchResponse refused = await stream.NextAsync();
         Assert.Equal((-1L, true, true), (refused.WatchId, refused.Created, refused.Canceled));
 
         await CreateAsync(stream, Of(OneNode.Key()));
-        Assert.Equal((0L, true, false), (await NextAsync(stream) is var created ? created.WatchId : -9, created.Created, created.Canceled));
+        Assert.Equal((0L, true, false), (await stream.NextAsync() is var created ? created.WatchId : -9, created.Created, created.Canceled));
     }
 
     // Clients of etcd count responses: a test of its own expects one change in each.
@@ -65,19 +65,19 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
         long first = await _etcd.PutAsync(prefix, "0");
         using var live = _etcd.Open(EtcdMethods.Watch);
         await CreateAsync(live, Of(prefix));
-        Assert.True((await NextAsync(live)).Created);
+        Assert.True((await live.NextAsync()).Created);
 
-        await Task.WhenAll(Enumerable.Range(0, Writes).Select(i => _etcd.PutAsync($"{prefix}{i}", "1")));
+        await Concurrently.RunAsync(Writes, i => _etcd.PutAsync($"{prefix}{i}", "1"));
 
         for (int i = 1; i <= Writes; i++)
         {
-            Assert.Equal(first + i, Assert.Single((await NextAsync(live)).Events!).Kv!.ModRevision);
+            Assert.Equal(first + i, Assert.Single((await live.NextAsync()).Events!).Kv!.ModRevision);
         }
 
         using var late = _etcd.Open(EtcdMethods.Watch);
         await CreateAsync(late, Of(prefix) with { StartRevision = first });
-        Assert.True((await NextAsync(late)).Created);
-        Assert.Equal(Writes + 1, (await NextAsync(late)).Events!.Count);
+        Assert.True((await late.NextAsync()).Created);
+        Assert.Equal(Writes + 1, (await late.NextAsync()).Events!.Count);
     }
 
     // etcd did this until 3.4.31 and 3.5.13. A client that believes such a revision misses changes for ever.
@@ -89,7 +89,7 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
         string prefix = OneNode.Key() + "/";
         using var stream = _etcd.Open(EtcdMethods.Watch);
         await CreateAsync(stream, Of(prefix) with { ProgressNotify = true });
-        Assert.True((await NextAsync(stream)).Created);
+        Assert.True((await stream.NextAsync()).Created);
         TaskCompletionSource told = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Task<long[]>[] writing = [.. Enumerable.Range(0, Writers).Select(writer => Task.Run(async () =>
         {
@@ -109,7 +109,7 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
         await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         while (seen.Count < Writers * Writes)
         {
-            WatchResponse response = await NextAsync(stream);
+            WatchResponse response = await stream.NextAsync();
             foreach (Event change in response.Events ?? [])
             {
                 Assert.True(change.Kv!.ModRevision > progress, $"revision {change.Kv.ModRevision} comes after progress up to {progress}");
@@ -141,7 +141,7 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
 
         // A watch of a future revision holds the notification back.
         await CreateAsync(stream, new WatchCreateRequest { Key = Bytes(key), StartRevision = long.MaxValue / 2 });
-        Assert.True((await NextAsync(stream)).Created);
+        Assert.True((await stream.NextAsync()).Created);
         await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         long written = 0;
         for (int i = 0; i < 20; i++)
@@ -151,10 +151,10 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
 
         await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest() });
-        Assert.True((await NextAsync(stream)).Canceled);
+        Assert.True((await stream.NextAsync()).Canceled);
 
-        long first = (await NextAsync(stream)).Header!.Revision;
-        Assert.InRange((await NextAsync(stream)).Header!.Revision, written, long.MaxValue);
+        long first = (await stream.NextAsync()).Header!.Revision;
+        Assert.InRange((await stream.NextAsync()).Header!.Revision, written, long.MaxValue);
 
         // On a busy machine, all the writes may have come before the node read its revision.
         return first < written;
@@ -163,5 +163,5 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<On
     private static WatchCreateRequest Of(string prefix) => new() { Key = Bytes(prefix), RangeEnd = Bytes(prefix[..^1] + (char)(prefix[^1] + 1)) };
 
     private static Task CreateAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, WatchCreateRequest create) =>
-        stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
+        stream.CreateAsync(create);
 }

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using Grpc.Core;
 using RaftStore.Etcd;
@@ -17,7 +18,7 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
         string key = OneNode.Key();
         JsonObject put = await CallAsync("/v3/kv/put", $$"""{"key":"{{Base64(key)}}","value":"{{Base64("v")}}"}""");
         Assert.Equal(["cluster_id", "member_id", "raft_term", "revision"], put["header"]!.AsObject().Select(field => field.Key).Order());
-        Assert.All(put["header"]!.AsObject(), field => Assert.Equal(System.Text.Json.JsonValueKind.String, field.Value!.GetValueKind()));
+        Assert.All(put["header"]!.AsObject(), field => Assert.Equal(JsonValueKind.String, field.Value!.GetValueKind()));
 
         foreach (string end in new[] { "range_end", "rangeEnd" })
         {
@@ -36,9 +37,9 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Refusal_HasEtcdsFields()
     {
-        using HttpResponseMessage response = await node.Client.PostAsync("/v3/kv/put", new StringContent("{}"));
+        using HttpResponseMessage response = await node.Client.PostAsync("/v3/kv/put", "{}");
 
-        JsonObject error = await OneNode.JsonAsync(response);
+        JsonObject error = await response.JsonAsync();
         Assert.Equal((HttpStatusCode.BadRequest, "etcdserver: key is not provided", 3), (response.StatusCode, (string?)error["error"], (int)error["code"]!));
         Assert.Equal((string?)error["error"], (string?)error["message"]);
     }
@@ -46,7 +47,7 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task Resign_WithoutALeaderKey_IsRefusedInEtcdsWords()
     {
-        using HttpResponseMessage response = await node.Client.PostAsync("/v3/election/resign", new StringContent("{}"));
+        using HttpResponseMessage response = await node.Client.PostAsync("/v3/election/resign", "{}");
 
         Assert.Contains("""\"leader\" field must be provided""", await response.Content.ReadAsStringAsync());
     }
@@ -79,7 +80,7 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
 
         await using TestServer later = await TestServer.StartReadyAsync(("etcd-version", "3.6.5"));
         Assert.Equal("""{"etcdserver":"3.6.5","etcdcluster":"3.6.0","storage":"3.6.0"}""", await later.Client.GetStringAsync("/version"));
-        Assert.Equal("3.6.5", (string?)(await OneNode.JsonAsync(await later.Client.PostAsync("/v3/maintenance/status", content: null)))["version"]);
+        Assert.Equal("3.6.5", (string?)(await later.Client.PostAsync("/v3/maintenance/status", content: null).JsonAsync())["version"]);
     }
 
     // All of this is valid by protobuf's JSON mapping, and etcd 3.5.30 takes it.
@@ -91,9 +92,9 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("""{"key":"bWFwcGluZw==","keys_only":true} and more""")]
     public async Task Request_AnyFormOfTheMapping_IsRead(string body)
     {
-        await node.Client.PutAsync("/v1/kv/mapping", new StringContent("v"));
+        await node.Client.PutAsync("/v1/kv/mapping", "v");
 
-        JsonNode key = Assert.Single((await OneNode.JsonAsync(await node.Client.PostAsync("/v3/kv/range", new StringContent(body))))["kvs"]!.AsArray())!;
+        JsonNode key = Assert.Single((await node.Client.PostAsync("/v3/kv/range", body).JsonAsync())["kvs"]!.AsArray())!;
 
         Assert.Equal(("bWFwcGluZw==", null), ((string?)key["key"], key["value"]));
     }
@@ -106,7 +107,7 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("cluster/member/list", "members")]
     [InlineData("lease/leases", "header")]
     public async Task Request_NoBody_IsOneWithoutFields(string path, string field)
-        => Assert.NotNull((await OneNode.JsonAsync(await node.Client.PostAsync("/v3/" + path, content: null)))[field]);
+        => Assert.NotNull((await node.Client.PostAsync("/v3/" + path, content: null).JsonAsync())[field]);
 
     // etcd3gw 2.4.2 parses each HTTP chunk as one document. APISIX's client compares error.http_code with a number.
     [Fact]
@@ -175,8 +176,8 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
 
     private async Task<JsonObject> CallAsync(string path, string body)
     {
-        using HttpResponseMessage response = await node.Client.PostAsync(path, new StringContent(body));
-        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
-        return await OneNode.JsonAsync(response);
+        using HttpResponseMessage response = await node.Client.PostAsync(path, body);
+        await response.AssertSuccessAsync();
+        return await response.JsonAsync();
     }
 }

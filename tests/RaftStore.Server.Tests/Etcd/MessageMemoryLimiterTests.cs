@@ -1,4 +1,5 @@
 using System.IO.Pipelines;
+using System.Text;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
@@ -79,10 +80,10 @@ public sealed class MessageMemoryLimiterTests
         using EtcdCaller etcd = new(server.BaseAddress);
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch = etcd.Open(EtcdMethods.Watch);
 
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = new byte[50_000] } });
+        await watch.CreateAsync(new WatchCreateRequest { Key = new byte[50_000] });
 
-        Assert.True((await EtcdCaller.NextAsync(watch)).Created);
-        await TestServer.UntilAsync(() => server.Service<MemoryBudget>().Requests.UsedBytes == 0, "the memory is released");
+        Assert.True((await watch.NextAsync()).Created);
+        await Eventually.HoldsAsync("the memory is released", () => server.Service<MemoryBudget>().Requests.UsedBytes == 0);
     }
 
     [Fact]
@@ -90,7 +91,7 @@ public sealed class MessageMemoryLimiterTests
     {
         await using TestServer server = await TestServer.StartReadyAsync();
         using HttpResponseMessage raised = await server.Client.PatchAsync(
-            "/v1/cluster/settings", new StringContent("{\"valueBytesMax\":16777216}", System.Text.Encoding.UTF8, "application/json"));
+            "/v1/cluster/settings", new StringContent("{\"valueBytesMax\":16777216}", Encoding.UTF8, "application/json"));
         Assert.True(raised.IsSuccessStatusCode);
         using EtcdCaller etcd = new(server.BaseAddress);
 
@@ -138,7 +139,7 @@ public sealed class MessageMemoryLimiterTests
 
         all.ForEach(permit => permit.Dispose());
         await etcd.CallAsync(EtcdMethods.Put, put, gzip);
-        await TestServer.UntilAsync(() => memory.UsedBytes == 0, "the memory is released");
+        await Eventually.HoldsAsync("the memory is released", () => memory.UsedBytes == 0);
     }
 
     [Fact]

@@ -41,7 +41,7 @@ public sealed class RequestFuzzTests
             "http://host/v1/kv?start64=AA&end64=_w&cursor=abc&count_only=true"u8.ToArray(),
         ];
         HeaderDictionary headers = new();
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             42,
             samples,
             bytes =>
@@ -57,9 +57,7 @@ public sealed class RequestFuzzTests
                 string given = string.Join(',', KeyQuery.List.Rows.Union(KeyQuery.Put.Rows).Where(row => row.IsIn(target)).Select(row => row.Name));
                 return $"{problem?.Detail ?? $"parsed {hasDots}"} | {target.HasKey} {given}";
             },
-            maxAllocatedBytes: 256 << 10).Run();
-
-        Assert.True(places.Count >= 10, string.Join('\n', places));
+            maxAllocatedBytes: 256 << 10).Run(minPaths: 10);
     }
 
     [Fact]
@@ -68,35 +66,31 @@ public sealed class RequestFuzzTests
     {
         ulong digest = ListCursor.Digest(KeyRange.From(default), reverse: false, keysOnly: false);
         byte[] sample = Encoding.ASCII.GetBytes(new ListCursor(7, digest, "last"u8.ToArray()).Encode());
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             43,
             [sample],
-            bytes => ListCursor.TryDecode(Encoding.Latin1.GetString(bytes), digest, out _)?.Detail ?? "read").Run();
-
-        Assert.True(places.Count >= 2, string.Join('\n', places));
+            bytes => ListCursor.TryDecode(Encoding.Latin1.GetString(bytes), digest, out _)?.Detail ?? "read").Run(minPaths: 2);
     }
 
     [Fact]
     [Trait("Category", "Fuzz")]
     public void Handshakes_AnyBytes_AreJudgedOrRefused()
     {
-        PeerIdentity self = new(new ClusterId(5), new NodeId(1), "n1", "http://c1", "h1:1");
-        Configuration members = new([new Member(new NodeId(1), "n1", "h1:1", ""), new Member(new NodeId(2), "n2", "h2:2", "")]);
-        PeerIdentity other = new(new ClusterId(5), new NodeId(2), "n2", "http://c2", "h2:2");
+        PeerIdentity self = new(new ClusterId(5), N1, "n1", "http://c1", "h1:1");
+        Configuration members = new([new Member(N1, "n1", "h1:1", ""), new Member(N2, "n2", "h2:2", "")]);
+        PeerIdentity other = new(new ClusterId(5), N2, "n2", "http://c2", "h2:2");
         byte[][] samples =
         [
-            ProtobufMessages.Encode(HandshakeRules.CreateRequest(other, members.Find(new NodeId(1))!, PeerChannel.Bulk)),
+            ProtobufMessages.Encode(HandshakeRules.CreateRequest(other, members.Find(N1)!, PeerChannel.Bulk)),
             ProtobufMessages.Encode(HandshakeRules.CreateBootstrapRequest(other, "n1")),
             ProtobufMessages.Encode(HandshakeRules.CreateProbe(other)),
         ];
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             46,
             samples,
             bytes => ProtobufMessages.TryParse<HandshakeRequest>(bytes) is { } hello
                 ? $"{HandshakeRules.Respond(hello, self, members).Refusal} {HandshakeRules.Respond(hello, self, null, canBootstrap: false).Refusal}"
-                : "refused").Run();
-
-        Assert.True(places.Count >= 6, string.Join('\n', places));
+                : "refused").Run(minPaths: 6);
     }
 
     [Fact]
@@ -106,7 +100,7 @@ public sealed class RequestFuzzTests
         byte[] frame = new byte[40];
         frame[0] = 40;
         frame[4] = 32;
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             45,
             [frame, [0, 0, 0, 0, .. frame, .. frame]],
             bytes =>
@@ -132,9 +126,7 @@ public sealed class RequestFuzzTests
                 return frames == 0 ? "no frame" : "frames";
             },
             maxAllocatedBytes: 65L << 20,
-            inputs: 5_000).Run();
-
-        Assert.True(places.Count >= 2, string.Join('\n', places));
+            inputs: 5_000).Run(minPaths: 2);
     }
 
     private static void FuzzBodies(int inputs)
@@ -148,7 +140,7 @@ public sealed class RequestFuzzTests
             """{"permissions":[{"prefix64":"AA","access":"read"},{"start":"a","end":"b","access":"write"}],"admin":["auth"]}"""u8.ToArray(),
             """{"compare":[{"key":"YQ==","target":"value","op":"=","value":"YQ=="}],"success":[{"txn":{"failure":[{"get":{"end":"YQ=="}}]}}]}"""u8.ToArray(),
         ];
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             41,
             samples,
             bytes => string.Join(
@@ -161,8 +153,6 @@ public sealed class RequestFuzzTests
                     ?? "a transaction"),
             inputs: inputs,
             maxAllocatedBytes: 256 << 10,
-            test: nameof(Bodies_AnyBytes_AreReadOrRefused)).Run();
-
-        Assert.True(places.Count >= 20, string.Join('\n', places));
+            test: nameof(Bodies_AnyBytes_AreReadOrRefused)).Run(minPaths: 20);
     }
 }

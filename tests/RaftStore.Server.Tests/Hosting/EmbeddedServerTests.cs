@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using RaftStore.Cluster.Settings;
-using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Tests.Hosting;
@@ -89,7 +88,7 @@ public sealed class EmbeddedServerTests : IDisposable
         await using RaftStoreServer server = await RaftStoreServer.StartAsync(new() { DataDirectory = _data.FullName });
         await server.WaitUntilReadyAsync().WaitAsync(Deadline);
         Uri key = new(server.ClientUrls[0], "/v1/kv/greeting");
-        (await _client.PutAsync(key, new StringContent("hello"))).EnsureSuccessStatusCode();
+        (await _client.PutAsync(key, "hello")).EnsureSuccessStatusCode();
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         Microsoft.AspNetCore.TestHost.WebHostBuilderExtensions.UseTestServer(builder.WebHost);
         await using WebApplication app = builder.Build();
@@ -164,12 +163,12 @@ public sealed class EmbeddedServerTests : IDisposable
         await PutAsync(server, "key", "value");
 
         disk.CapacityBytes = disk.UsedBytes;
-        await TestServer.UntilAsync(async () => !await IsHealthyAsync(), "the node is unhealthy");
+        await Eventually.HoldsAsync("the node is unhealthy", async () => !await IsHealthyAsync());
         using HttpResponseMessage alarms = await _client.PostAsync(new Uri(server.ClientUrls[0], "/v3/maintenance/alarm"), new StringContent("{}"));
         Assert.Contains("NOSPACE", await alarms.Content.ReadAsStringAsync());
 
         disk.CapacityBytes = long.MaxValue;
-        await TestServer.UntilAsync(IsHealthyAsync, "the node is healthy");
+        await Eventually.HoldsAsync("the node is healthy", IsHealthyAsync);
 
         async Task<bool> IsHealthyAsync() => (await _client.GetAsync(new Uri(server.ClientUrls[0], "/health?serializable=true"))).IsSuccessStatusCode;
     }
@@ -177,21 +176,21 @@ public sealed class EmbeddedServerTests : IDisposable
     private async Task<int> FindLeaderAsync(RaftStoreServer server)
     {
         string? leader = null;
-        await TestServer.UntilAsync(
+        await Eventually.HoldsAsync(
+            "there is a leader",
             async () =>
             {
                 using HttpResponseMessage response = await _client.GetAsync(new Uri(server.ClientUrls[0], "/v1/status"));
                 leader = response.Headers.TryGetValues("RaftStore-Leader", out IEnumerable<string>? names) ? names.Single() : null;
                 return leader is ['n', _];
-            },
-            "there is a leader");
+            });
         return leader![1] - '0';
     }
 
     /// <summary>Retries until the write is acknowledged: the cluster may be electing a leader.</summary>
-    private Task PutAsync(RaftStoreServer server, string key, string value) => TestServer.UntilAsync(
-        async () => (await _client.PutAsync(new Uri(server.ClientUrls[0], "/v1/kv/" + key), new StringContent(value))).IsSuccessStatusCode,
-        $"{key} is written");
+    private Task PutAsync(RaftStoreServer server, string key, string value) => Eventually.HoldsAsync(
+        $"{key} is written",
+        async () => (await _client.PutAsync(new Uri(server.ClientUrls[0], "/v1/kv/" + key), value)).IsSuccessStatusCode);
 
     private Task<string> GetAsync(RaftStoreServer server, string key) => _client.GetStringAsync(new Uri(server.ClientUrls[0], "/v1/kv/" + key));
 }

@@ -1,5 +1,6 @@
 using System.Reflection;
 using Microsoft.Extensions.Logging;
+using RaftStore.Client;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Daemon;
 using RaftStore.Services.Status;
@@ -8,12 +9,14 @@ namespace RaftStore.Server.Tests.Hosting;
 
 public sealed class EventIdTests
 {
-    [Fact]
-    public void LogMessages_All_HaveTheirOwnEventIds()
+    [Theory]
+    [InlineData(typeof(NodeHost), typeof(NodeService), typeof(RaftStoreServer), typeof(NodeFailure))]
+    [InlineData(typeof(RaftStoreClient))]
+    public void LogMessages_OfOneProgram_HaveTheirOwnEventIds(params Type[] parts)
     {
         (int Id, string Method)[] messages =
         [
-            .. new[] { typeof(NodeHost), typeof(NodeService), typeof(RaftStoreServer), typeof(NodeFailure) }.SelectMany(type => type.Assembly.GetTypes())
+            .. parts.SelectMany(type => type.Assembly.GetTypes())
                 .SelectMany(type => type.GetMethods(BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
                 .Select(method => (method.GetCustomAttribute<LoggerMessageAttribute>()?.EventId ?? 0, $"{method.DeclaringType!.Name}.{method.Name}"))
                 .Where(message => message.Item1 != 0),

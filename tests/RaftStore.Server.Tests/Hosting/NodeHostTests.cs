@@ -20,7 +20,7 @@ public sealed class NodeHostTests
         cluster.AwaitLeader();
         await cluster.PutAsync("n1", "key", "value");
         ClusterId id = cluster["n1"].Cluster;
-        Assert.Equal(new NodeId(1), cluster["n1"].Id);
+        Assert.Equal(N1, cluster["n1"].Id);
 
         await cluster.StopAsync("n1");
         await cluster.StartAsync("n1");

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using System.Text.Json.Nodes;
 using RaftStore.Server.Tests.Support;
 
@@ -12,12 +13,12 @@ public sealed class ProgramTests : IDisposable
     /// <summary>The server would refuse this variable of the tests as an unknown setting.</summary>
     private static readonly string[] Unset = ["-u", "RAFTSTORE_UPDATE_REFERENCE"];
 
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-program-");
+    private readonly TempDirectory _directory = new();
     private readonly int _port = Ports.Next();
 
-    private string Data => Path.Combine(_directory.FullName, "data");
+    private string Data => _directory.PathOf("data");
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public async Task Start_BadSetting_Exits2WithOneLineAndWritesNothing()
@@ -147,8 +148,8 @@ public sealed class ProgramTests : IDisposable
         // The budget is far above the heap's limit, so it admits a body whose buffer does not fit.
         using ServerProcess process = await StartReadyAsync($"DOTNET_GCHeapHardLimit={32 << 20:x}");
         using HttpClient client = new() { BaseAddress = new Uri($"http://127.0.0.1:{_port}") };
-        using StringContent larger = new("""{"valueBytesMax":16777216}""", System.Text.Encoding.UTF8, "application/json");
-        await TestServer.UntilAsync(async () => (await client.PatchAsync("/v1/cluster/settings", larger)).IsSuccessStatusCode, "the limit is raised");
+        using StringContent larger = new("""{"valueBytesMax":16777216}""", Encoding.UTF8, "application/json");
+        await Eventually.HoldsAsync("the limit is raised", async () => (await client.PatchAsync("/v1/cluster/settings", larger)).IsSuccessStatusCode);
 
         await Assert.ThrowsAsync<HttpRequestException>(() => client.PutAsync("/v1/kv/k", new ByteArrayContent(new byte[16 << 20])));
 
@@ -188,7 +189,7 @@ public sealed class ProgramTests : IDisposable
         // The interim response proves that the server has accepted the request and is reading its body.
         byte[] interim = new byte[25];
         await client.GetStream().ReadExactlyAsync(interim);
-        Assert.StartsWith("HTTP/1.1 100", System.Text.Encoding.ASCII.GetString(interim));
+        Assert.StartsWith("HTTP/1.1 100", Encoding.ASCII.GetString(interim));
         await client.GetStream().WriteAsync("ha"u8.ToArray());
         Assert.DoesNotContain("Stopping", process.Output);
         return client;

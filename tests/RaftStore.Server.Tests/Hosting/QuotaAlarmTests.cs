@@ -15,8 +15,8 @@ public sealed class QuotaAlarmTests
         using LineLogger log = new();
         QuotaAlarm alarm = new(log, ownBytes: 0);
         KvStore store = new();
-        Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 20)]));
-        Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyPercent")!, 90)]));
+        Apply(store, StoreWriting.Setting("quotaBytes", 1 << 20));
+        Apply(store, StoreWriting.Setting("historyPercent", 90));
 
         Apply(store, PutCommand.Encode("a"u8, new byte[800 << 10]));
         alarm.Check(store.Current);
@@ -44,7 +44,7 @@ public sealed class QuotaAlarmTests
         using LineLogger log = new();
         QuotaAlarm alarm = new(log, ownBytes: 0);
         KvStore store = new();
-        Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 4 << 20)]));
+        Apply(store, StoreWriting.Setting("quotaBytes", 4 << 20));
 
         for (int i = 0; i < 1500; i++)
         {
@@ -62,7 +62,7 @@ public sealed class QuotaAlarmTests
         using LineLogger log = new();
         QuotaAlarm alarm = new(log, ownBytes: 0);
         KvStore store = new();
-        Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 20)]));
+        Apply(store, StoreWriting.Setting("quotaBytes", 1 << 20));
 
         for (uint token = 1; token <= 1010; token++)
         {

@@ -2,7 +2,7 @@ using System.Text;
 using RaftStore.Contracts;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Api.Http.Auth;
-using RaftStore.Services.Errors;
+using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Http;
 
@@ -17,7 +17,7 @@ public sealed class JsonBodyTests
     [Fact]
     public void ErrorTypes_EveryConstant_IsAnErrorOfTheServer() => Assert.All(
         typeof(ErrorTypes).GetFields().Where(field => field.Name != nameof(ErrorTypes.Prefix)),
-        field => Assert.Contains((string)field.GetValue(null)!, ProblemType.All.Select(type => ErrorTypes.Prefix + type.Name)));
+        field => Assert.Contains((string)field.GetValue(null)!, ProblemAssert.Types.Select(type => ErrorTypes.Prefix + type.Name)));
 
     [Theory]
     [InlineData("null", "The body must be a JSON object.")]

@@ -11,10 +11,10 @@ public sealed class ClusterTimelineTests
     [Fact]
     public void LeaderFound_SameTerm_IsNoElection()
     {
-        _timeline.LeaderFound(1, new NodeId(1), "n1");
+        _timeline.LeaderFound(1, N1, "n1");
         _timeline.LeaderLost();
-        _timeline.LeaderFound(1, new NodeId(1), "n1");
-        _timeline.LeaderFound(2, new NodeId(2), "n2");
+        _timeline.LeaderFound(1, N1, "n1");
+        _timeline.LeaderFound(2, N2, "n2");
 
         Assert.Equal(["leader-elected n1", "leader-lost n1", "leader-regained n1", "leader-elected n2"], Texts());
     }
@@ -24,7 +24,7 @@ public sealed class ClusterTimelineTests
     {
         Member[] n = [.. Enumerable.Range(1, 4).Select(id => new Member(new NodeId((uint)id), $"n{id}", $"host{id}:1", ""))];
 
-        _timeline.MembersChanged(1, new Configuration([n[0], n[1]]), new Configuration([n[0], n[2]], [], [n[3]], new NodeId(5)));
+        _timeline.MembersChanged(1, new Configuration([n[0], n[1]]), new Configuration([n[0], n[2]], [], [n[3]], N5));
 
         Assert.Equal(["member-added n3", "member-added n4", "member-promoted n3", "member-removed n2"], Texts());
     }
@@ -34,7 +34,7 @@ public sealed class ClusterTimelineTests
     {
         for (int term = 1; term <= 1000; term++)
         {
-            _timeline.LeaderFound(term, new NodeId(1), "n1");
+            _timeline.LeaderFound(term, N1, "n1");
         }
 
         Assert.Equal((ClusterTimeline.MaxEvents, 1000L), (_timeline.Events.Count, _timeline.Events[^1].Term));

@@ -5,7 +5,6 @@ using Microsoft.Extensions.Time.Testing;
 using RaftStore.Contracts;
 using RaftStore.Kv.Reads;
 using RaftStore.Server.Tests.Support;
-using RaftStore.Services.Errors;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Status;
 
@@ -81,7 +80,7 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("/v1/traffic?x", "invalid-parameter")]
     [InlineData("/v1/events?x", "invalid-parameter")]
     public async Task Query_Malformed_IsRefused(string target, string type) =>
-        await ProblemAssert.IsAsync(ProblemType.All.Single(known => known.Name == type), await node.Client.GetAsync(target));
+        await ProblemAssert.IsAsync(ProblemAssert.Types.Single(known => known.Name == type), await node.Client.GetAsync(target));
 
     [Fact]
     public async Task Largest_OneLargeValueAmongManySmallOnes_IsExactAndSkipsSharedLevels()
@@ -144,8 +143,8 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
         }
 
         LockList list = null!;
-        await TestServer.UntilAsync(
-            async () => (list = await GetAsync<LockList>(node.Client, $"/v1/locks?prefix={name}")).Locks[0].Waiting == 1, "the second owner waits");
+        await Eventually.HoldsAsync(
+            "the second owner waits", async () => (list = await GetAsync<LockList>(node.Client, $"/v1/locks?prefix={name}")).Locks[0].Waiting == 1);
 
         Assert.Equal([$"{name}/a: first, second", $"{name}/b: candidate abc2, candidate abc1"],
             list.Locks.Select(one => $"{one.Name}: {one.Holder.Owner}, {Assert.Single(one.Waiters).Owner}"));
@@ -194,10 +193,10 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
     }
 
     [Fact]
-    public Task Events_OfANewNode_AreItsStartAndItsElection() => TestServer.UntilAsync(
+    public Task Events_OfANewNode_AreItsStartAndItsElection() => Eventually.HoldsAsync(
+        "both events are listed",
         async () => (await GetAsync<ClusterEventList>(node.Client, "/v1/events")).Events
-            is [{ Kind: "started", Member: "solo" }, { Kind: "leader-elected", Member: "solo", MemberId: "1", Term: > 0, AgeMs: >= 0 }, ..],
-        "both events are listed");
+            is [{ Kind: "started", Member: "solo" }, { Kind: "leader-elected", Member: "solo", MemberId: "1", Term: > 0, AgeMs: >= 0 }, ..]);
 
     private static string Base64(string latin1) => Convert.ToBase64String(Encoding.Latin1.GetBytes(latin1));
 

@@ -79,7 +79,7 @@ public sealed class HelpTests
 
     private static async Task<string> RunAsync(string line)
     {
-        Shell.Ran ran = await Shell.RunAsync(line.Split(' ')[1..], [], isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(line.Split(' ')[1..]);
 
         Assert.Equal((0, ""), (ran.Code, ran.Error));
         return ran.Text;

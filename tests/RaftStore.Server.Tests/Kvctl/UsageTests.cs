@@ -110,7 +110,7 @@ public sealed class UsageTests
     {
         Shell.Ran ran = await Shell.RunAsync(line.Split(' '), [], isTerminal: false, Nowhere);
 
-        Assert.Equal((2, ""), (ran.Code, ran.Text));
+        ran.AssertExit(2, "");
         Assert.StartsWith("kvctl: ", ran.Error);
         Assert.Contains(named ?? "kvctl", ran.Error);
     }
@@ -134,8 +134,7 @@ public sealed class UsageTests
     {
         Shell.Ran ran = await Shell.RunAsync(["del", "--prefix", ""], [], isTerminal: false, Nowhere);
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains("would delete everything", ran.Error);
+        ran.AssertReports(2, "would delete everything");
     }
 
     [Theory]
@@ -154,7 +153,7 @@ public sealed class UsageTests
     [Fact]
     public async Task CommandLine_Empty_ExitsWith2()
     {
-        Shell.Ran ran = await Shell.RunAsync([], [], isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync([]);
 
         Assert.Equal(2, ran.Code);
         Assert.Equal("kvctl: a command is missing, such as get or put\nTry: kvctl --help\n", ran.Error);
@@ -168,7 +167,7 @@ public sealed class UsageTests
     [InlineData("bench --help")]
     public async Task CommandLine_Help_ExitsWith0(string line)
     {
-        Shell.Ran ran = await Shell.RunAsync(line.Split(' '), [], isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(line.Split(' '));
 
         Assert.Equal((0, ""), (ran.Code, ran.Error));
         Assert.Contains("--endpoints", ran.Text);
@@ -181,7 +180,7 @@ public sealed class UsageTests
     [InlineData(null, null, null)]
     public async Task ClusterId_OptionOrEnvironment_IsInTheRequest(string? option, string? environment, string? expected)
     {
-        using var server = new ScriptedServer(_ => Reply.Value("v", 5));
+        using var server = new ScriptedServer(Reply.Value("v", 5));
 
         await Shell.RunAsync(
             ["get", "k", "--endpoints", server.Endpoint.ToString(), .. option is null ? (string[])[] : [option, "000000000000000a"]],
@@ -198,7 +197,7 @@ public sealed class UsageTests
     [InlineData("soon", null, true)]
     public async Task Timeout_FromTheEnvironment_IsReadUnlessTheOptionIsGiven(string environment, string? option, bool isRefused)
     {
-        using var server = new ScriptedServer(_ => Reply.Value("v", 5));
+        using var server = new ScriptedServer(Reply.Value("v", 5));
 
         Shell.Ran ran = await Shell.RunAsync(
             ["get", "k", "--endpoints", server.Endpoint.ToString(), .. option is null ? (string[])[] : [option]],
@@ -212,18 +211,18 @@ public sealed class UsageTests
     [Fact]
     public async Task Endpoints_FromTheEnvironment_NeedNoScheme()
     {
-        using var server = new ScriptedServer(_ => Reply.Value("v", 5));
+        using var server = new ScriptedServer(Reply.Value("v", 5));
 
         Shell.Ran ran = await Shell.RunAsync(["get", "k"], [], isTerminal: false, name => name == "KVCTL_ENDPOINTS"
             ? $" {server.Endpoint.Authority} , " : null);
 
-        Assert.Equal((0, "v"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "v");
     }
 
     [Fact]
     public async Task Endpoints_OptionAndEnvironment_TheOptionWins()
     {
-        using var server = new ScriptedServer(_ => Reply.Value("v", 5));
+        using var server = new ScriptedServer(Reply.Value("v", 5));
 
         Shell.Ran ran = await Shell.RunAsync(["--endpoints", server.Endpoint.ToString(), "get", "k"], [], isTerminal: false, Nowhere);
 

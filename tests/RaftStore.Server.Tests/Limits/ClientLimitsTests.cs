@@ -19,7 +19,7 @@ public sealed class ClientLimitsTests
         string first = await MakeTokenAsync(server, "first");
         string second = await MakeTokenAsync(server, "second");
 
-        int[] statuses = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => GetAsync(server, "/v1/kv/x", first)));
+        int[] statuses = await Concurrently.RunAsync(50, _ => GetAsync(server, "/v1/kv/x", first));
 
         Assert.Contains(404, statuses);
         Assert.Contains(429, statuses);
@@ -42,7 +42,7 @@ public sealed class ClientLimitsTests
 
         Assert.Equal(429, await GetAsync(server, "/v1/kv/x", token));
         Assert.Equal(404, await GetAsync(server, "/v1/kv/y", null));
-        await TestServer.UntilAsync(async () => await GetAsync(server, "/v1/kv/y", token) == 404, "the bytes are made up for");
+        await Eventually.HoldsAsync("the bytes are made up for", async () => await GetAsync(server, "/v1/kv/y", token) == 404);
     }
 
     [Fact]
@@ -63,7 +63,7 @@ public sealed class ClientLimitsTests
         // The server's own client has one, too.
         Assert.Equal(3, closed);
         open.ForEach(client => client.Dispose());
-        await TestServer.UntilAsync(async () => await GetAsync(server, "/livez", null) == 200, "others can connect again");
+        await Eventually.HoldsAsync("others can connect again", async () => await GetAsync(server, "/livez", null) == 200);
     }
 
     [Fact]
@@ -74,14 +74,14 @@ public sealed class ClientLimitsTests
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
         for (int i = 0; i < 2; i++)
         {
-            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = "x"u8.ToArray() } });
-            Assert.True((await EtcdCaller.NextAsync(stream)).Created);
+            await stream.CreateAsync(new WatchCreateRequest { Key = "x"u8.ToArray() });
+            Assert.True((await stream.NextAsync()).Created);
         }
 
         Assert.Equal(429, await GetAsync(server, "/v1/watch?key=x", null));
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 0 } });
-        Assert.True((await EtcdCaller.NextAsync(stream)).Canceled);
-        await TestServer.UntilAsync(async () => await GetAsync(server, "/v1/watch?key=x", null) == 200, "the place is free again");
+        Assert.True((await stream.NextAsync()).Canceled);
+        await Eventually.HoldsAsync("the place is free again", async () => await GetAsync(server, "/v1/watch?key=x", null) == 200);
     }
 
     private static async Task<bool> ReadAsync(TcpClient client)

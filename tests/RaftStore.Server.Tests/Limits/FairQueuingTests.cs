@@ -42,11 +42,11 @@ public sealed class FairQueuingTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
         using HttpResponseMessage granted = await server.Client.PostAsync("/v1/leases", Json("""{"ttl":"10m"}"""));
-        string renew = $"/v1/leases/{(await OneNode.JsonAsync(granted))["id"]}/keepalive";
+        string renew = $"/v1/leases/{(await granted.JsonAsync())["id"]}/keepalive";
         Action release = TakeAll(server, "writes") + TakeAll(server, "reads") + TakeAll(server, "scans");
         Task<HttpResponseMessage>[] waiting =
             [server.Client.PutAsync("/v1/kv/x", Json("x")), server.Client.GetAsync("/v1/kv"), server.Client.GetAsync("/v1/kv?consistency=stale")];
-        await TestServer.UntilAsync(() => Levels(server).Sum(level => level.Load.Waiting) == 3, "all three requests are queued");
+        await Eventually.HoldsAsync("all three requests are queued", () => Levels(server).Sum(level => level.Load.Waiting) == 3);
 
         using HttpRequestMessage guarded = new(HttpMethod.Post, renew) { Headers = { { "Idempotency-Key", "once" } } };
         Assert.Equal(HttpStatusCode.OK, (await server.Client.SendAsync(guarded)).StatusCode);
@@ -59,7 +59,7 @@ public sealed class FairQueuingTests
 
         release();
         Assert.All(await Task.WhenAll(waiting), response => Assert.Equal(HttpStatusCode.OK, response.StatusCode));
-        await TestServer.UntilAsync(() => Levels(server).All(level => level.Load.UsedSeats == 0), "every seat is released");
+        await Eventually.HoldsAsync("every seat is released", () => Levels(server).All(level => level.Load.UsedSeats == 0));
     }
 
     [Fact]
@@ -70,14 +70,14 @@ public sealed class FairQueuingTests
         long revision = await etcd.PutAsync("x", "old");
         Action release = TakeAll(server, "scans");
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = "x"u8.ToArray(), StartRevision = revision } });
-        Assert.True((await EtcdCaller.NextAsync(stream)).Created);
-        await TestServer.UntilAsync(() => server.HasMetricAsync("""raftstore_queue_waiting{level="scans"} 1"""), "the watch is queued");
+        await stream.CreateAsync(new() { Key = "x"u8.ToArray(), StartRevision = revision });
+        Assert.True((await stream.NextAsync()).Created);
+        await Eventually.HoldsAsync("the watch is queued", () => server.HasMetricAsync("""raftstore_queue_waiting{level="scans"} 1"""));
 
         release();
 
-        Assert.Single((await EtcdCaller.NextAsync(stream)).Events!);
-        await TestServer.UntilAsync(() => Levels(server).All(level => level.Load.UsedSeats == 0), "every seat is released");
+        Assert.Single((await stream.NextAsync()).Events!);
+        await Eventually.HoldsAsync("every seat is released", () => Levels(server).All(level => level.Load.UsedSeats == 0));
     }
 
     [Theory]
@@ -93,19 +93,19 @@ public sealed class FairQueuingTests
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
         foreach (long start in (long[])[revision, 0])
         {
-            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = "x"u8.ToArray(), StartRevision = start } });
-            Assert.True((await EtcdCaller.NextAsync(stream)).Created);
+            await stream.CreateAsync(new() { Key = "x"u8.ToArray(), StartRevision = start });
+            Assert.True((await stream.NextAsync()).Created);
         }
 
         long bothBytes = memory.UsedBytes;
         await etcd.PutAsync("x", "new");
-        Assert.True(await EtcdCaller.NextAsync(stream) is { WatchId: 1, Events.Count: 1 });
+        Assert.True(await stream.NextAsync() is { WatchId: 1, Events.Count: 1 });
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = 0 } });
-        Assert.True((await EtcdCaller.NextAsync(stream)).Canceled);
+        Assert.True((await stream.NextAsync()).Canceled);
         (keepsStream ? null : stream)?.Dispose();
         release();
 
-        await TestServer.UntilAsync(() => keepsStream ? memory.UsedBytes < bothBytes : memory.UsedBytes == 0, "the memory is released");
+        await Eventually.HoldsAsync("the memory is released", () => keepsStream ? memory.UsedBytes < bothBytes : memory.UsedBytes == 0);
     }
 
     [Theory]
@@ -118,17 +118,17 @@ public sealed class FairQueuingTests
         Action release = TakeAll(server, "scans");
         MemoryLimiter memory = server.Service<MemoryBudget>().Requests;
         Task<HttpResponseMessage> list = server.Client.GetAsync("/v1/kv");
-        await TestServer.UntilAsync(() => scans.Load.Waiting == 1, "the list is queued");
+        await Eventually.HoldsAsync("the list is queued", () => scans.Load.Waiting == 1);
 
         long queued = scans.Load.Queued;
         Task<HttpResponseMessage> write = server.Client.PostAsync(path, Json("{}" + new string(' ', 100_000)));
-        await TestServer.UntilAsync(() => scans.Load.Queued > queued, "the body has reached the queue");
+        await Eventually.HoldsAsync("the body has reached the queue", () => scans.Load.Queued > queued);
         long heldBytes = memory.UsedBytes;
         release();
 
         Assert.Equal(100_002, heldBytes);
         Assert.Equal((HttpStatusCode.OK, HttpStatusCode.OK), ((await write).StatusCode, (await list).StatusCode));
-        await TestServer.UntilAsync(() => memory.UsedBytes == 0, "the memory is released");
+        await Eventually.HoldsAsync("the memory is released", () => memory.UsedBytes == 0);
     }
 
     [Fact]
@@ -155,7 +155,7 @@ public sealed class FairQueuingTests
             int before = writes.Load.Waiting;
             Task put = caller.PutAsync("x", new string('x', 1_000_000));
             puts.Add(put);
-            await TestServer.UntilAsync(() => put.IsCompleted || writes.Load.Waiting > before, "the put is queued or refused");
+            await Eventually.HoldsAsync("the put is queued or refused", () => put.IsCompleted || writes.Load.Waiting > before);
             return !put.IsCompleted;
         }
     }
@@ -175,11 +175,11 @@ public sealed class FairQueuingTests
         (await server.Client.PostAsync("/v1/faults", Json("""{"stallLogMs":600000}"""))).EnsureSuccessStatusCode();
         DeleteRangeRequest all = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l") };
         Task first = greedy.CallAsync(EtcdMethods.DeleteRange, all);
-        await TestServer.UntilAsync(() => writes.Load.UsedSeats == writes.Limit, "the first delete has all seats");
+        await Eventually.HoldsAsync("the first delete has all seats", () => writes.Load.UsedSeats == writes.Limit);
         Task second = greedy.CallAsync(EtcdMethods.DeleteRange, all);
-        await TestServer.UntilAsync(() => writes.Load.Waiting == 1, "the second delete is queued");
+        await Eventually.HoldsAsync("the second delete is queued", () => writes.Load.Waiting == 1);
         Task cheap = server.Client.PutAsync("/v1/kv/x", Json("x"));
-        await TestServer.UntilAsync(() => writes.Load.UsedSeats == writes.Limit + 1, "the put has a seat");
+        await Eventually.HoldsAsync("the put has a seat", () => writes.Load.UsedSeats == writes.Limit + 1);
 
         (await server.Client.DeleteAsync("/v1/faults")).EnsureSuccessStatusCode();
         await Task.WhenAll(first, second, cheap);
@@ -198,7 +198,7 @@ public sealed class FairQueuingTests
         (await server.Client.PostAsync("/v1/faults", Json("""{"stallLogMs":600000}"""))).EnsureSuccessStatusCode();
 
         Task<HttpResponseMessage> revert = server.Client.PostAsync("/v1/revert?prefix=k/", Json("""{"to":"2"}"""));
-        await TestServer.UntilAsync(() => writes.Load.UsedSeats > 0, "the revert has its seats");
+        await Eventually.HoldsAsync("the revert has its seats", () => writes.Load.UsedSeats > 0);
         long seats = writes.Load.UsedSeats;
         (await server.Client.DeleteAsync("/v1/faults")).EnsureSuccessStatusCode();
 

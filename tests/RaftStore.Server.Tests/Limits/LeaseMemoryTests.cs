@@ -59,7 +59,7 @@ public sealed class LeaseMemoryTests
     private static async Task AttachAsync(EtcdCaller etcd, int keys, int keyBytes)
     {
         await GrantAsync(etcd, Lease);
-        await Task.WhenAll(Enumerable.Range(0, keys).Select(key => etcd.PutAsync($"{key}".PadRight(keyBytes, 'k'), "v", Lease)));
+        await Concurrently.RunAsync(keys, key => etcd.PutAsync($"{key}".PadRight(keyBytes, 'k'), "v", Lease));
     }
 
     private static async Task OnlyLongListNeedsMemoryAsync(TestServer server, string longList, string shortList)

@@ -25,7 +25,7 @@ public sealed class LeaderHeaderCacheTests
 
     private static NodeStatus StatusOf(Configuration members, uint leader) => new()
     {
-        Id = new NodeId(1),
+        Id = N1,
         Role = RaftRole.Follower,
         Term = 7,
         Leader = new NodeId(leader),

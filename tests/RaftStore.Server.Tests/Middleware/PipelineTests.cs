@@ -36,10 +36,10 @@ public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
         await using WebApplication app = await StartAsync(node.Server);
 
         Assert.Equal((StatusCodes.Status202Accepted, 1), (await SendAsync(app, Path), _handled));
-        await TestServer.UntilAsync(
+        await Eventually.HoldsAsync(
+            "the request is counted",
             () => app.Services.GetRequiredService<PrometheusExporter>().Scrape().Split('\n')
-                .Contains("raftstore_http_requests_total{route=\"new\",method=\"POST\",status=\"202\"} 1"),
-            "the request is counted");
+                .Contains("raftstore_http_requests_total{route=\"new\",method=\"POST\",status=\"202\"} 1"));
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
     {
         await using WebApplication app = await StartAsync(node.Server);
 
-        int[] statuses = await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => SendAsync(app, Path)));
+        int[] statuses = await Concurrently.RunAsync(10, _ => SendAsync(app, Path));
 
         Assert.Contains(StatusCodes.Status202Accepted, statuses);
         Assert.Contains(StatusCodes.Status429TooManyRequests, statuses);

@@ -23,7 +23,7 @@ public sealed class RecoveryReportTests
         store.Publish();
         QuorumLossRecovery state = new()
         {
-            Identity = new NodeIdentity(new ClusterId(1), new NodeId(1), "n1", BootstrapPhase.Formed, members),
+            Identity = new NodeIdentity(new ClusterId(1), N1, "n1", BootstrapPhase.Formed, members),
             Members = members,
             Term = 1,
             Snapshot = EntryId.Zero,

@@ -14,11 +14,11 @@ namespace RaftStore.Server.Tests.Security;
 
 public sealed class AuditLogTests : IDisposable
 {
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-audit-");
+    private readonly TempDirectory _directory = new();
 
-    private string Path => System.IO.Path.Combine(_directory.FullName, "audit");
+    private string Path => _directory.PathOf("audit");
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public async Task Requests_OfBothApis_LeaveALineWithTheirKeysAndNoValue()

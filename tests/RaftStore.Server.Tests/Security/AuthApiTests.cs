@@ -67,7 +67,7 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     {
         using HttpResponseMessage response = await SendAsync("POST", path, "{}", credentials: null);
 
-        Assert.Equal("etcdserver: user name is empty", (string?)(await OneNode.JsonAsync(response))["error"]!["message"]);
+        Assert.Equal("etcdserver: user name is empty", (string?)(await response.JsonAsync())["error"]!["message"]);
     }
 
     [Fact]
@@ -142,13 +142,13 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         using EtcdCaller etcd = new(Server.BaseAddress);
         Metadata token = [new("token", (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = _ada, Password = "hers" })).Token!)];
         using var watch = etcd.Open(EtcdMethods.Watch, token);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = EtcdCaller.Bytes($"app/{_ada}") } });
-        Assert.False((await EtcdCaller.NextAsync(watch)).Canceled);
+        await watch.CreateAsync(new WatchCreateRequest { Key = EtcdCaller.Bytes($"app/{_ada}") });
+        Assert.False((await watch.NextAsync()).Canceled);
 
         await etcd.CallAsync(EtcdMethods.UserChangePassword, new UserChangePasswordRequest { Name = _ada, Password = "new" }, token);
         Assert.Equal(200, await AskAsync("PUT", $"/v1/kv/app/{_ada}", "1", Root));
 
-        Assert.Single((await EtcdCaller.NextAsync(watch)).Events!);
+        Assert.Single((await watch.NextAsync()).Events!);
     }
 
     // Defect: giving the lock back deleted the key, although ending the lease was refused.
@@ -223,7 +223,7 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
             await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = long.Parse(renewal.Split('/')[3]) });
         }
 
-        Assert.Equal((0, 600), ((await EtcdCaller.NextAsync(stream)).Ttl, (await EtcdCaller.NextAsync(stream)).Ttl));
+        Assert.Equal((0, 600), ((await stream.NextAsync()).Ttl, (await stream.NextAsync()).Ttl));
     }
 
     [Fact]
@@ -234,7 +234,7 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", $$"""{"roles":["{{name}}"]}""", Root);
         string held = (string)(await DoneAsync("POST", $"/v1/locks/{name}", "{}", Root))["token"]!.ToString();
         Task<int> waiting = AskAsync("POST", $"/v1/locks/{name}", """{"wait":"60s"}""", $"Basic {_ada}:hers");
-        await TestServer.UntilAsync(async () => (int)(await DoneAsync("GET", $"/v1/locks/{name}", null, Root))["waiting"]! == 1, "she waits");
+        await Eventually.HoldsAsync("she waits", async () => (int)(await DoneAsync("GET", $"/v1/locks/{name}", null, Root))["waiting"]! == 1);
 
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":[]}""", Root);
         await DoneAsync("DELETE", $"/v1/locks/{name}?token={held}", null, Root);
@@ -270,17 +270,17 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         using EtcdCaller etcd = new(Server.BaseAddress);
         string token = (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = _ada, Password = "hers" })).Token!;
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch, new Metadata { { "token", token } });
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = "app/x"u8.ToArray() } });
-        await EtcdCaller.NextAsync(stream);
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = "other"u8.ToArray() } });
-        Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await EtcdCaller.NextAsync(stream)).CancelReason);
+        await stream.CreateAsync(new WatchCreateRequest { Key = "app/x"u8.ToArray() });
+        await stream.NextAsync();
+        await stream.CreateAsync(new WatchCreateRequest { Key = "other"u8.ToArray() });
+        Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await stream.NextAsync()).CancelReason);
 
         await DoneAsync("PUT", "/v1/kv/app/x", "seen", Root);
-        Assert.Single((await EtcdCaller.NextAsync(stream)).Events!);
+        Assert.Single((await stream.NextAsync()).Events!);
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":[]}""", Root);
         await DoneAsync("PUT", "/v1/kv/app/x", "unseen", Root);
 
-        Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await EtcdCaller.NextAsync(stream)).CancelReason);
+        Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await stream.NextAsync()).CancelReason);
         string read = await lines.ReadToEndAsync();
         Assert.Contains(Convert.ToBase64String("seen"u8), read);
         Assert.DoesNotContain(Convert.ToBase64String("unseen"u8), read);
@@ -292,13 +292,13 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         using EtcdCaller etcd = new(Server.BaseAddress);
         string token = (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = _ada, Password = "hers" })).Token!;
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch, new Metadata { { "token", token } });
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = "other"u8.ToArray() } });
-        await EtcdCaller.NextAsync(stream);
+        await stream.CreateAsync(new WatchCreateRequest { Key = "other"u8.ToArray() });
+        await stream.NextAsync();
 
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"new"}""", Root);
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = "app/x"u8.ToArray() } });
+        await stream.CreateAsync(new WatchCreateRequest { Key = "app/x"u8.ToArray() });
 
-        Assert.True((await EtcdCaller.NextAsync(stream)).Canceled);
+        Assert.True((await stream.NextAsync()).Canceled);
     }
 
     [Fact]

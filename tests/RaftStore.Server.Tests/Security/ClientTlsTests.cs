@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -51,7 +52,7 @@ public sealed class ClientTlsTests : IDisposable
         Assert.Equal(first, await SerialAsync(server));
         _ca.IssueFiles("server", "localhost");
 
-        await TestServer.UntilAsync(async () => await SerialAsync(server) != first, "the new certificate is used");
+        await Eventually.HoldsAsync("the new certificate is used", async () => await SerialAsync(server) != first);
     }
 
     [Fact]
@@ -71,11 +72,11 @@ public sealed class ClientTlsTests : IDisposable
         await IsRefusedAsync(nobody, "certificate is missing");
 
         // Not every refusal is logged.
-        Task IsRefusedAsync(HttpClient client, string reason) => TestServer.UntilAsync(async () =>
+        Task IsRefusedAsync(HttpClient client, string reason) => Eventually.HoldsAsync($"the log says '{reason}'", async () =>
         {
             await Assert.ThrowsAnyAsync<HttpRequestException>(() => client.GetStringAsync("/livez"));
             return _log.Lines.Any(line => line.Contains(reason));
-        }, $"the log says '{reason}'");
+        });
     }
 
     // Only the program applies OpenSslDefaults. A session that was resumed would lack the intermediate CA, and be refused.
@@ -112,7 +113,7 @@ public sealed class ClientTlsTests : IDisposable
         await using TestServer server = Start(_ca.IssueFiles("server", "localhost"), ("tls-client-ca", old.CaFile), ("request-timeout", "5s"));
         using HttpClient leaving = Client(server, old.IssueFiles("me", "me"));
         using HttpClient staying = Client(server, _ca.IssueFiles("me", "me"));
-        await TestServer.UntilAsync(async () => (await staying.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+        await Eventually.HoldsAsync("the node is ready", async () => (await staying.GetAsync("/readyz")).IsSuccessStatusCode);
         using StreamReader ended = new(await leaving.GetStreamAsync("/v1/watch?key=k"));
         using StreamReader open = new(await staying.GetStreamAsync("/v1/watch?key=k"));
 
@@ -189,9 +190,9 @@ public sealed class ClientTlsTests : IDisposable
     {
         await using TestServer server = Start(_ca.IssueFiles("server", "localhost"));
         using HttpClient client = Client(server);
-        await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+        await Eventually.HoldsAsync("the node is ready", async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode);
 
-        System.Text.Json.Nodes.JsonNode certificate = (await OneNode.JsonAsync(await client.GetAsync("/v1/status")))["certificates"]![0]!;
+        JsonNode certificate = (await client.GetAsync("/v1/status").JsonAsync())["certificates"]![0]!;
 
         Assert.Equal("clients", (string?)certificate["for"]);
         Assert.InRange((DateTime)certificate["notAfter"]!, DateTime.UtcNow.AddDays(300), DateTime.UtcNow.AddDays(400));
@@ -205,9 +206,9 @@ public sealed class ClientTlsTests : IDisposable
         await File.AppendAllTextAsync(paths.Certificate, "\n" + await File.ReadAllTextAsync(intermediate.CaFile));
         await using TestServer server = Start(paths);
         using HttpClient client = Client(server);
-        await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+        await Eventually.HoldsAsync("the node is ready", async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode);
 
-        var expiry = (DateTime)(await OneNode.JsonAsync(await client.GetAsync("/v1/status")))["certificates"]![0]!["caNotAfter"]!;
+        var expiry = (DateTime)(await client.GetAsync("/v1/status").JsonAsync())["certificates"]![0]!["caNotAfter"]!;
 
         Assert.InRange(expiry, DateTime.UtcNow.AddDays(4), DateTime.UtcNow.AddDays(6));
         string metrics = await client.GetStringAsync("/metrics");

@@ -60,7 +60,7 @@ public sealed class ExposureTests
         {
             using HttpRequestMessage request = new(method, target) { Content = body is null ? null : JsonContent.Create(body) };
             using HttpResponseMessage response = await server.Client.SendAsync(request);
-            return await OneNode.JsonAsync(response.EnsureSuccessStatusCode());
+            return await response.EnsureSuccessStatusCode().JsonAsync();
         }
     }
 }

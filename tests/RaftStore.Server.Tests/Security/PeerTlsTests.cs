@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Node;
-using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Tests.Hosting;
 using RaftStore.Server.Tests.Transport;
@@ -29,7 +28,7 @@ public sealed class PeerTlsTests : IDisposable
 
             foreach (PeerFrame frame in frames)
             {
-                Assert.True(one.Transport.Send(new NodeId(2), PeerChannel.Bulk, frame));
+                Assert.True(one.Transport.Send(N2, PeerChannel.Bulk, frame));
             }
 
             Eventually.True(() => two.Received.Count == frames.Length, "all frames have arrived");
@@ -158,7 +157,7 @@ public sealed class PeerTlsTests : IDisposable
                 {
                     PeerFrame frame = TestFrames.Whole(40 + (sent.Count % 100), mark: 1);
                     sent.Add(frame.LengthBytes);
-                    Assert.True(one.Transport.Send(new NodeId(2), PeerChannel.Bulk, frame));
+                    Assert.True(one.Transport.Send(N2, PeerChannel.Bulk, frame));
                 }
 
                 return true;
@@ -168,7 +167,7 @@ public sealed class PeerTlsTests : IDisposable
 
     /// <summary>The list in which member 4 has replaced member 3.</summary>
     private static Configuration With(string name, string address) =>
-        new([.. PeerNodeHarness.Members(2).Members, new Member(new NodeId(4), name, address, "")]);
+        new([.. PeerNodeHarness.Members(2).Members, new Member(N4, name, address, "")]);
 
     /// <summary>Lets member 4 dial member 1, which only knows members 1 to 3. Member 2 is the witness.</summary>
     private bool IsAcceptedByNodeThatWasAway(

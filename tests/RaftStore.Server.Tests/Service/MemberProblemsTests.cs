@@ -1,6 +1,5 @@
 using RaftStore.Node;
 using RaftStore.Node.Bootstrap;
-using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Members;
 
@@ -18,7 +17,7 @@ public sealed class MemberProblemsTests
         Configuration members = InitialCluster.Create([("n1", "127.0.0.1:7500")]);
         foreach (AdminResult result in Enum.GetValues<AdminResult>())
         {
-            if (MemberProblems.Of(new AdminOutcome(result, new NodeId(1)), members) is { } problem)
+            if (MemberProblems.Of(new AdminOutcome(result, N1), members) is { } problem)
             {
                 Assert.True(problem.Detail.Length <= MaxCharacters, $"{result} has {problem.Detail.Length} characters: {problem.Detail}");
             }

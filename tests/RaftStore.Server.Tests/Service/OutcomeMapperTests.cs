@@ -1,7 +1,9 @@
+using System.Text;
 using System.Text.Json.Nodes;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Server.Middleware;
+using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Service;
@@ -62,7 +64,7 @@ public sealed class OutcomeMapperTests
         Problem problem = OutcomeMapper.OfRead(reason)!;
 
         Assert.Equal(name, problem.Type.Name);
-        Assert.DoesNotContain("outcome", System.Text.Encoding.UTF8.GetString(ProblemWriter.Format(problem, leader: null, isWrite: false)));
+        Assert.DoesNotContain("outcome", Encoding.UTF8.GetString(ProblemWriter.Format(problem, leader: null, isWrite: false)));
     }
 
     [Fact]
@@ -75,14 +77,10 @@ public sealed class OutcomeMapperTests
     }
 
     [Fact]
-    public void ProblemTypes_All_AreListedOnce()
+    public void ProblemTypes_All_HaveDistinctPlainNames()
     {
-        ProblemType[] declared = [.. typeof(ProblemType).GetFields().Where(field => field.FieldType == typeof(ProblemType))
-            .Select(field => (ProblemType)field.GetValue(null)!)];
-
-        Assert.Equal(declared, ProblemType.All);
-        Assert.Equal(declared.Length, declared.Select(type => type.Name).Distinct().Count());
-        Assert.All(declared, type => Assert.Matches("^[a-z-]+$", type.Name));
+        Assert.Distinct(ProblemAssert.Types.Select(type => type.Name));
+        Assert.All(ProblemAssert.Types, type => Assert.Matches("^[a-z-]+$", type.Name));
     }
 
     private static string? OutcomeOf(Problem problem) => (string?)JsonNode.Parse(ProblemWriter.Format(problem, leader: null, isWrite: true))!["outcome"];

@@ -19,7 +19,7 @@ internal static class RouteExamples
         ["/etcdserverpb.Watch/Watch", "/v3electionpb.Election/Observe", "/v3/watch", "/v3beta/watch", "/election/observe"];
 
     /// <summary>By method and path.</summary>
-    private static readonly Dictionary<string, (string Target, string Body)> Requests = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, (string Target, string Body)> Requests = new()
     {
         ["GET /v1/kv/{**key}"] = ($"/v1/kv/{Prefix}", ""),
         ["HEAD /v1/kv/{**key}"] = ($"/v1/kv/{Prefix}", ""),
@@ -44,7 +44,7 @@ internal static class RouteExamples
     };
 
     /// <summary>By the path in the JSON API.</summary>
-    private static readonly Dictionary<string, Func<Message>> Messages = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, Func<Message>> Messages = new()
     {
         ["/kv/range"] = () => Message.Of(EtcdMethods.Range, new RangeRequest { Key = NewKey() }),
         ["only gRPC"] = () => Message.Of(EtcdMethods.RangeStream, new RangeRequest { Key = NewKey() }),

@@ -8,9 +8,9 @@ public sealed class SettingsLoaderTests : IDisposable
 {
     private const string Three = "n1=127.0.0.1:7501,n2=127.0.0.1:7502,n3=127.0.0.1:7503";
 
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-settings-");
+    private readonly TempDirectory _directory = new();
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public void Load_Nothing_IsAClusterOfOne()
@@ -318,11 +318,11 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal(["ETCD_NAME", "ETCD_INITIAL_CLUSTER"], EtcdSettings.VariablesIn(name => environment.GetValueOrDefault(name)));
     }
 
-    private string Missing => Path.Combine(_directory.FullName, "none.json");
+    private string Missing => _directory.PathOf("none.json");
 
     private string Write(string content)
     {
-        string path = Path.Combine(_directory.FullName, "appsettings.json");
+        string path = _directory.PathOf("appsettings.json");
         File.WriteAllText(path, content);
         return path;
     }

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Text;
-using System.Text.Json.Nodes;
 
 namespace RaftStore.Server.Tests.Support;
 
@@ -31,8 +30,8 @@ public sealed class OneNode : IAsyncLifetime
     internal async Task<long> PutAsync(string key, string value)
     {
         using HttpResponseMessage response = await Client.PutAsync("/v1/kv/" + key, new ByteArrayContent(Encoding.UTF8.GetBytes(value)));
-        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
-        return (long)(await JsonAsync(response))["revision"]!;
+        await response.AssertSuccessAsync();
+        return (long)(await response.JsonAsync())["revision"]!;
     }
 
     /// <summary>Sends a request without a body.</summary>
@@ -54,8 +53,6 @@ public sealed class OneNode : IAsyncLifetime
     internal Task<RawResponse> RawTargetAsync(string method, string target, string body = "") =>
         RawAsync($"{method} {target} HTTP/1.1\r\nHost: localhost\r\nConnection: "
             + $"close\r\n{(method == "PUT" ? $"Content-Length: {body.Length}\r\n" : "")}\r\n", Encoding.ASCII.GetBytes(body));
-
-    internal static async Task<JsonObject> JsonAsync(HttpResponseMessage response) => JsonNode.Parse(await response.Content.ReadAsStringAsync())!.AsObject();
 
     /// <summary>A key that no other test uses.</summary>
     internal static string Key([CallerMemberName] string test = "") => test;

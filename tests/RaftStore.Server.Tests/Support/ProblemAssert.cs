@@ -7,6 +7,9 @@ namespace RaftStore.Server.Tests.Support;
 /// <summary>Checks error responses.</summary>
 internal static class ProblemAssert
 {
+    /// <summary>Every problem type.</summary>
+    public static readonly IReadOnlyList<ProblemType> Types = [.. typeof(ProblemType).GetFields().Select(field => field.GetValue(null)).OfType<ProblemType>()];
+
     /// <summary>Checks that the response is exactly that problem, with the right outcome.</summary>
     /// <returns>Its <c>detail</c>.</returns>
     public static async Task<string> IsAsync(ProblemType type, HttpResponseMessage response)

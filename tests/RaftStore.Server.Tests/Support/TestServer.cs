@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using System.Text;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Infrastructure;
 using Microsoft.AspNetCore.Identity;
@@ -19,7 +20,7 @@ namespace RaftStore.Server.Tests.Support;
 /// signals and exit.</remarks>
 internal sealed class TestServer : WebApplicationFactory<TestServer>
 {
-    private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("raftstore-test-");
+    private readonly TempDirectory _data = new();
     private readonly Dictionary<string, string> _settings;
     private readonly ILoggerFactory? _log;
     private readonly Action<IWebHostBuilder>? _configure;
@@ -74,29 +75,23 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
         where T : notnull => Services.GetRequiredService<T>();
 
     /// <summary>Waits until the leader has set the quota from its memory. That happens just after the node is ready.</summary>
-    public Task HasQuotaAsync() => UntilAsync(
-        async () => !(await Client.GetStringAsync("/v1/cluster/settings")).Contains($":{Kv.KvLimits.Default.EffectiveQuotaBytes},"),
-        "the quota follows the memory");
+    public Task HasQuotaAsync() => Eventually.HoldsAsync(
+        "the quota follows the memory",
+        async () => !(await Client.GetStringAsync("/v1/cluster/settings")).Contains($":{Kv.KvLimits.Default.EffectiveQuotaBytes},"));
 
     /// <summary>Changes one of the cluster's settings.</summary>
     public async Task SetAsync(string setting, long value)
     {
-        using StringContent change = new($$"""{"{{setting}}":{{value}}}""", System.Text.Encoding.UTF8, "application/json");
+        using StringContent change = new($$"""{"{{setting}}":{{value}}}""", Encoding.UTF8, "application/json");
         using HttpResponseMessage response = await Client.PatchAsync("/v1/cluster/settings", change);
         response.EnsureSuccessStatusCode();
     }
 
     /// <summary>Waits until the node serves linearizable reads.</summary>
-    public Task BecomesReadyAsync() => UntilAsync(async () => (await Client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+    public Task BecomesReadyAsync() => Eventually.HoldsAsync("the node is ready", async () => (await Client.GetAsync("/readyz")).IsSuccessStatusCode);
 
     /// <summary>Whether the metrics contain that line.</summary>
     public async Task<bool> HasMetricAsync(string line) => (await Client.GetStringAsync("/metrics")).Split('\n').Contains(line);
-
-    /// <summary>Waits until something holds.</summary>
-    public static Task UntilAsync(Func<Task<bool>> condition, string expectation) => Eventually.HoldsAsync(expectation, condition);
-
-    /// <summary>Waits until a condition holds that needs no request.</summary>
-    public static Task UntilAsync(Func<bool> condition, string expectation) => Eventually.HoldsAsync(expectation, condition);
 
     /// <summary>Changes the socket for clients after the server has set it up. Replaces any earlier change.</summary>
     public static void ChangeListenSocket(IWebHostBuilder web, Action<Socket> change) => web.ConfigureServices(services =>
@@ -111,7 +106,7 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
     {
         await base.DisposeAsync();
         _loggers.Dispose();
-        _data.Delete(recursive: true);
+        _data.Dispose();
     }
 
     protected override IHostBuilder CreateHostBuilder() => new WebHostRecorder();
@@ -132,7 +127,7 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
     {
         _node = RaftStoreServer.StartAsync(new RaftStoreServerOptions
         {
-            DataDirectory = Path.Combine(_data.FullName, "node"),
+            DataDirectory = _data.PathOf("node"),
             Flags = _settings,
             LoggerFactory = _log ?? _loggers,
             ConfigureWebHost = ((WebHostRecorder)builder).Replay,

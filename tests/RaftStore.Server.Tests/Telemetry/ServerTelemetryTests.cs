@@ -22,7 +22,7 @@ public sealed class ServerTelemetryTests(OneNode node) : IClassFixture<OneNode>
         foreach (string code in new[] { "OK", "InvalidArgument" })
         {
             string line = $"raftstore_grpc_requests_total{{method=\"etcdserverpb.KV/Put\",code=\"{code}\"}} 1";
-            await TestServer.UntilAsync(() => called.HasMetricAsync(line), line);
+            await Eventually.HoldsAsync(line, () => called.HasMetricAsync(line));
         }
 
         const string Labels = "grpc_type=\"unary\",grpc_service=\"etcdserverpb.KV\",grpc_method=\"Put\"";

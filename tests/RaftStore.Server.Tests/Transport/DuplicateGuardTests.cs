@@ -2,14 +2,13 @@ using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
-using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 
 namespace RaftStore.Server.Tests.Transport;
 
 public sealed class DuplicateGuardTests : IDisposable
 {
-    private static readonly Member Listed = new(new NodeId(2), "n2", "a:1", "");
+    private static readonly Member Listed = new(N2, "n2", "a:1", "");
     private static readonly PeerProcess First = new(1, "a:1");
     private static readonly PeerProcess Second = new(2, "b:1");
 

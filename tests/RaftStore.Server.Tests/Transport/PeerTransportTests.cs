@@ -57,8 +57,8 @@ public sealed class PeerTransportTests
         node.Transport.Follow(PeerNodeHarness.Members(1));
         node.Transport.Follow(PeerNodeHarness.Members(2));
 
-        Eventually.True(() => node.Transport.NameOf(new NodeId(3)) is null, "the member that has really left is forgotten");
-        Assert.Equal("n2", node.Transport.NameOf(new NodeId(2)));
+        Eventually.True(() => node.Transport.NameOf(N3) is null, "the member that has really left is forgotten");
+        Assert.Equal("n2", node.Transport.NameOf(N2));
     }
 
     [Fact]

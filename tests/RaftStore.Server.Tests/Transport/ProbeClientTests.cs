@@ -20,7 +20,7 @@ public sealed class ProbeClientTests
 
         PeerInfo found = ProbeClient.Ask(Asker, $"127.0.0.1:{node.Port}", 10_000, new PeerSockets(node.Meter));
 
-        Assert.Equal(("n1", NodeStage.Formed, PeerNodeHarness.Cluster, new NodeId(1)), (found.Name, found.Stage, found.Cluster, found.Id));
+        Assert.Equal(("n1", NodeStage.Formed, PeerNodeHarness.Cluster, N1), (found.Name, found.Stage, found.Cluster, found.Id));
         Assert.Equal(0, node.Meter.Snapshot.HandshakesRefused);
         Assert.Empty(node.Received);
     }

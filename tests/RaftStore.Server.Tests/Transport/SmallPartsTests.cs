@@ -66,7 +66,6 @@ public sealed class SmallPartsTests
         PeerAddress address = PeerAddress.Parse(text);
 
         Assert.Equal(new PeerAddress(host, port), address);
-        Assert.Equal(text, address.ToString());
     }
 
     [Theory]

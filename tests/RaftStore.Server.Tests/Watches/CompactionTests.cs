@@ -24,20 +24,20 @@ public sealed class CompactionTests
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes("k"), ProgressNotify = true } });
-        Assert.True((await NextAsync(stream)).Created);
+        await stream.CreateAsync(new() { Key = Bytes("k"), ProgressNotify = true });
+        Assert.True((await stream.NextAsync()).Created);
         await etcd.PutAsync("other", "1");
         long revision = await etcd.PutAsync("other", "2");
         await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision, Physical = true });
 
-        await Eventually.HoldsAsync("the watch is notified", async () => (await NextAsync(stream)).Header!.Revision == revision);
+        await Eventually.HoldsAsync("the watch is notified", async () => (await stream.NextAsync()).Header!.Revision == revision);
 
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() });
-        await Eventually.HoldsAsync("the watch has ended", async () => (await NextAsync(stream)).Canceled);
+        await Eventually.HoldsAsync("the watch has ended", async () => (await stream.NextAsync()).Canceled);
         await etcd.PutAsync("k", "v");
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes("k"), StartRevision = revision + 1 } });
-        Assert.True((await NextAsync(stream)).Created);
-        Assert.Equal(revision + 1, Assert.Single((await NextAsync(stream)).Events!).Kv!.ModRevision);
+        await stream.CreateAsync(new() { Key = Bytes("k"), StartRevision = revision + 1 });
+        Assert.True((await stream.NextAsync()).Created);
+        Assert.Equal(revision + 1, Assert.Single((await stream.NextAsync()).Events!).Kv!.ModRevision);
     }
 
     private static async Task PutAndCompactAsync(int watches, int valueBytes)
@@ -49,8 +49,8 @@ public sealed class CompactionTests
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
         for (int i = 0; i < watches; i++)
         {
-            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k"), PrevKv = true } });
-            Assert.True((await NextAsync(stream)).Created);
+            await stream.CreateAsync(new WatchCreateRequest { Key = Bytes("k"), PrevKv = true });
+            Assert.True((await stream.NextAsync()).Created);
         }
 
         long[] seen = [.. Enumerable.Repeat(revision, watches)];
@@ -64,7 +64,7 @@ public sealed class CompactionTests
             await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision, Physical = true });
             while (seen.Min() < revision)
             {
-                WatchResponse response = await NextAsync(stream);
+                WatchResponse response = await stream.NextAsync();
                 Assert.False(response.Canceled);
                 foreach (Event change in response.Events!)
                 {

@@ -69,14 +69,14 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         MemoryLimiter.Permit[] all = [.. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!)];
         await _etcd.PutAsync("large", LongValue);
         await _etcd.PutAsync("small", "v");
-        Assert.Equal(1, (await NextAsync(stream)).WatchId);
+        Assert.Equal(1, (await stream.NextAsync()).WatchId);
 
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = 2 } });
 
-        Assert.True((await NextAsync(stream)).Canceled);
-        await TestServer.UntilAsync(() => Budget.Streams.UsedBytes == bytes, "the watch is released");
+        Assert.True((await stream.NextAsync()).Canceled);
+        await Eventually.HoldsAsync("the watch is released", () => Budget.Streams.UsedBytes == bytes);
         Array.ForEach(all, permit => permit.Dispose());
-        Assert.True(await NextAsync(stream) is { WatchId: 0, Events.Count: 1 });
+        Assert.True(await stream.NextAsync() is { WatchId: 0, Events.Count: 1 });
     }
 
     [Fact]
@@ -109,7 +109,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     [Fact]
     public async Task Backlog_ChangeOfManyRanges_CountsOnceAndIsShared()
     {
-        WatchStream[] watches = await Task.WhenAll(Enumerable.Range(0, 50).Select(i => WatchAsync(new WatchQuery(KeyRange.From(Bytes($"a{i}"))))));
+        WatchStream[] watches = await Concurrently.RunAsync(50, i => WatchAsync(new WatchQuery(KeyRange.From(Bytes($"a{i}")))));
         WatchStream other = await WatchAsync(Only("0"));
         await _etcd.PutAsync("k", LongValue);
         await _etcd.PutAsync("0", "v");
@@ -133,24 +133,24 @@ public sealed class WatchMemoryTests : IAsyncLifetime
 
         Assert.Contains($"{Budget.Streams.UsedBytes >> 10} KiB (--max-memory)", (await CreateAsync(open, "more")).CancelReason);
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> more = Own(new EtcdCaller(_server.BaseAddress)).Open(EtcdMethods.Watch);
-        Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<RpcException>(() => NextAsync(more))).StatusCode);
+        Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<RpcException>(() => more.NextAsync())).StatusCode);
         await ProblemAssert.IsAsync(ProblemType.Overloaded, await _server.Client.GetAsync("/v1/watch?key=k", HttpCompletionOption.ResponseHeadersRead));
         (await Watches.WatchAsync(new ServiceCallContext(default, RequiredPermission.Keys), Only("of another client"), after: null)).Stream!.Dispose();
         await _etcd.PutAsync("k", "v");
-        Assert.Single((await NextAsync(open)).Events!);
+        Assert.Single((await open.NextAsync()).Events!);
 
         share.ForEach(permit => permit.Dispose());
         Assert.False((await CreateAsync(open, "more")).Canceled);
         open.Dispose();
-        await TestServer.UntilAsync(() => Budget.Streams.UsedBytes == 0, "the permits are released");
+        await Eventually.HoldsAsync("the permits are released", () => Budget.Streams.UsedBytes == 0);
     }
 
     private static WatchQuery Only(string key) => new(KeyRange.Only(Bytes(key)));
 
     private static async Task<WatchResponse> CreateAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, string key)
     {
-        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes(key) } });
-        return await NextAsync(stream);
+        await stream.CreateAsync(new WatchCreateRequest { Key = Bytes(key) });
+        return await stream.NextAsync();
     }
 
     private static async Task<List<WatchMessage>> PollAsync(WatchStream watch)

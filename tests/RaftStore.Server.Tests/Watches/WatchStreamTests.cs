@@ -51,11 +51,11 @@ public sealed class WatchStreamTests
 
         WeakReference message = await ReadBothAsync();
 
-        await TestServer.UntilAsync(() =>
+        await Eventually.HoldsAsync("the message is freed", () =>
         {
             GC.Collect();
             return Task.FromResult(!message.IsAlive);
-        }, "the message is freed");
+        });
 
         async Task<WeakReference> ReadBothAsync()
         {
@@ -95,7 +95,7 @@ public sealed class WatchStreamTests
             await writer.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
         }
 
-        WatchStream[] greedy = await Task.WhenAll(Enumerable.Range(0, 500).Select(end => WatchAsync(server, UpTo($"l{end}"), IPAddress.IPv6Loopback)));
+        WatchStream[] greedy = await Concurrently.RunAsync(500, end => WatchAsync(server, UpTo($"l{end}"), IPAddress.IPv6Loopback));
         using WatchStream modest = await WatchAsync(server, UpTo("m"), IPAddress.Loopback);
         await writer.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l") });
 

@@ -24,7 +24,7 @@ internal sealed class SimulatedDns(SimulatedWorld world, SimulatedBootstrap boot
     {
         bool showsHalf = faults.NameShowsHalves && !IsRight;
         string[]? shown = [.. bootstrap.Present.Where(machine => !showsHalf || InFirstHalf(machine) == InFirstHalf(caller))
-            .Select(machine => machine.Address).Distinct(StringComparer.Ordinal)];
+            .Select(machine => machine.Address).Distinct()];
         long delayUs = MinResponseUs;
         if (!IsRight)
         {

@@ -129,7 +129,7 @@ public sealed class AcknowledgedHistory
     private sealed class KeyWriteHistory
     {
         private readonly List<RecordedWrite> _acknowledged;
-        private readonly HashSet<string> _unknownValues = new(StringComparer.Ordinal);
+        private readonly HashSet<string> _unknownValues = [];
         private readonly bool _hasUnknownDelete;
 
         public KeyWriteHistory(List<RecordedWrite> writes)

@@ -6,15 +6,12 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Clients;
 
 /// <summary>A client with at most one request in progress. The client never repeats a write.</summary>
-internal sealed class SimulatedClient
+internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, int number, string account)
 {
     private const long RequestTimeoutMs = 3_000;
     private const int BytesPerSeat = 512;
 
-    private readonly SimulatedWorld _world;
-    private readonly Workload _workload;
-    private readonly int _number;
-    private readonly RequestFlowId _flow;
+    private readonly RequestFlowId _flow = new RequestFlowId(account, Connection: number);
     private SimulatedMachine? _machine;
     private SimulatedRequest? _request;
     private ValueTask<WriteOutcome> _write;
@@ -31,14 +28,6 @@ internal sealed class SimulatedClient
     private bool _isFinal;
     private int _finalResponses;
 
-    public SimulatedClient(SimulatedWorld world, Workload workload, int number, string account)
-    {
-        _world = world;
-        _workload = workload;
-        _number = number;
-        _flow = new RequestFlowId(account, Connection: number);
-    }
-
     /// <summary>True at the end of a run, when the client has only its final write and read left to do.</summary>
     public bool IsFinishing { get; set; }
 
@@ -50,8 +39,8 @@ internal sealed class SimulatedClient
     {
         if (!IsFinished)
         {
-            _dueUs = _workload.DrawDueUs(_dueUs);
-            _world.Events.At(_dueUs, Send);
+            _dueUs = workload.DrawDueUs(_dueUs);
+            world.Events.At(_dueUs, Send);
         }
     }
 
@@ -85,22 +74,22 @@ internal sealed class SimulatedClient
 
     private void Send()
     {
-        _machine = _workload.DrawMachine();
+        _machine = workload.DrawMachine();
         if (!_machine.IsUp)
         {
             // The randomly chosen machine is down, so nothing was sent. The client retries soon.
-            _world.Events.After(_workload.DrawRetryUs(), Send);
+            world.Events.After(workload.DrawRetryUs(), Send);
             return;
         }
 
         _isFinal = IsFinishing;
-        _request = !IsFinishing ? _workload.DrawRequest(_number, _seenRevision) : _finalResponses == 0 ? _workload.LastWrite() : _workload.LastRead();
-        _begun = _workload.History.Begin();
-        _sentAt = _workload.Operations.Now();
-        _committedAtBegin = _workload.Invariants.Model.Index;
-        _compactedAtBegin = _workload.CompactedRevision;
+        _request = !IsFinishing ? workload.DrawRequest(number, _seenRevision) : _finalResponses == 0 ? workload.LastWrite() : workload.LastRead();
+        _begun = workload.History.Begin();
+        _sentAt = workload.Operations.Now();
+        _committedAtBegin = workload.Invariants.Model.Index;
+        _compactedAtBegin = workload.CompactedRevision;
         long deadlineMs = _machine.NowMs + RequestTimeoutMs;
-        _workload.Asked(_machine, this);
+        workload.Asked(_machine, this);
         if (_machine.Admission is { } admission)
         {
             _isQueued = true;
@@ -135,21 +124,21 @@ internal sealed class SimulatedClient
             _read = _machine.Replica!.ConfirmReadAsync(deadlineMs);
         }
 
-        _workload.Poll(_machine);
+        workload.Poll(_machine);
     }
 
     private bool TakeRead(SimulatedRequest request, RefusalReason refusal)
     {
-        _world.Trace.Note(((long)_number << 8) + (long)refusal);
-        _world.Coverage.Hit("read refused while a snapshot was loaded", refusal == RefusalReason.Loading ? 1 : 0);
+        world.Trace.Note(((long)number << 8) + (long)refusal);
+        world.Coverage.Hit("read refused while a snapshot was loaded", refusal == RefusalReason.Loading ? 1 : 0);
         if (refusal != RefusalReason.None || _machine!.Replica!.View is not { } view)
         {
-            _workload.Counts.ReadsRefused++;
+            workload.Counts.ReadsRefused++;
             return false;
         }
 
         CheckMayRespond(request);
-        _workload.Counts.ReadsCompleted++;
+        workload.Counts.ReadsCompleted++;
         long revision = view.Revision;
         switch (request.Kind)
         {
@@ -157,16 +146,16 @@ internal sealed class SimulatedClient
                 // The response may be stale, but never older than any revision that this client has already seen.
                 SimAssert.That(revision >= request.Revision, $"a read at revision {request.Revision} or later was served at {revision}");
                 _begun = request.Revision;
-                _world.Coverage.Hit("read served at its minimum revision");
+                world.Coverage.Hit("read served at its minimum revision");
                 break;
             case RequestKind.ReadPast when view.ReadabilityOf(request.Revision) != RevisionAvailability.Readable:
-                _world.Coverage.Hit($"past revision refused as {view.ReadabilityOf(request.Revision)}");
+                world.Coverage.Hit($"past revision refused as {view.ReadabilityOf(request.Revision)}");
                 Workload.CheckCompacted(view, _compactedAtBegin);
                 return true;
             case RequestKind.ReadPast:
                 revision = request.Revision;
                 _begun = 0;
-                _world.Coverage.Hit("past revision read");
+                world.Coverage.Hit("past revision read");
                 break;
         }
 
@@ -176,11 +165,11 @@ internal sealed class SimulatedClient
         if (!IsExcused(found ? item : null))
         {
             (long atRevision, long newest) = (request.Kind == RequestKind.Read ? -1 : revision, request.Kind == RequestKind.ReadAtLeast ? -1 : view.Revision);
-            _workload.Operations.Read(_number, _sentAt, request.Key!, found ? item : null, atRevision, newest);
+            workload.Operations.Read(number, _sentAt, request.Key!, found ? item : null, atRevision, newest);
         }
 
         _seenRevision = Math.Max(_seenRevision, revision);
-        _workload.Read(view, request.Key!, revision);
+        workload.Read(view, request.Key!, revision);
         if (request.Kind != RequestKind.ReadAtLeast)
         {
             Workload.CheckCompacted(view, _compactedAtBegin);
@@ -191,20 +180,20 @@ internal sealed class SimulatedClient
 
     private bool TakeWrite(SimulatedRequest request, WriteOutcome outcome)
     {
-        _world.Trace.Note(((long)_number << 8) + ((long)outcome.Certainty << 4) + (long)outcome.Reason);
+        world.Trace.Note(((long)number << 8) + ((long)outcome.Certainty << 4) + (long)outcome.Reason);
         switch (outcome.Certainty)
         {
             case WriteCertainty.Applied:
                 CheckMayRespond(request);
-                _workload.Counts.WritesApplied++;
+                workload.Counts.WritesApplied++;
                 NoteApplied(request, outcome.Result);
                 return true;
             case WriteCertainty.NotApplied when request.Kind == RequestKind.Coordinate:
-                _workload.Coordination.OnNoResponse(_number, request);
+                workload.Coordination.OnNoResponse(number, request);
                 return false;
             case WriteCertainty.NotApplied:
                 // Leave the rejected write out of the history. If a read later returns the rejected value, the linearizability check fails.
-                _workload.Counts.WritesNotApplied++;
+                workload.Counts.WritesNotApplied++;
                 return false;
             case WriteCertainty.Unknown:
                 NoteUnknown(request);
@@ -218,28 +207,28 @@ internal sealed class SimulatedClient
     {
         if (request.Kind == RequestKind.Write)
         {
-            _workload.Operations.Written(_number, _sentAt, request, result);
+            workload.Operations.Written(number, _sentAt, request, result);
         }
 
-        _workload.OnResponse(result.Revision);
+        workload.OnResponse(result.Revision);
         _seenRevision = Math.Max(_seenRevision, result.Revision);
         if (request.Kind == RequestKind.Coordinate)
         {
-            _workload.Invariants.Model.OnResponse(request, _committedAtBegin, result);
-            _workload.Coordination.OnResponse(_number, request, result);
+            workload.Invariants.Model.OnResponse(request, _committedAtBegin, result);
+            workload.Coordination.OnResponse(number, request, result);
         }
         else if (request.Kind == RequestKind.Quota)
         {
-            _workload.Invariants.Model.OnResponse(request, _committedAtBegin, result);
+            workload.Invariants.Model.OnResponse(request, _committedAtBegin, result);
         }
         else if (request.Kind == RequestKind.Compact && result.Status is (KvStatus.Done or KvStatus.AlreadyCompacted or KvStatus.FutureRevision))
         {
-            _world.Coverage.Hit($"compaction ended as {result.Status}");
-            _workload.Compacted(result.Status == KvStatus.Done ? request.Revision : 0);
+            world.Coverage.Hit($"compaction ended as {result.Status}");
+            workload.Compacted(result.Status == KvStatus.Done ? request.Revision : 0);
         }
         else if (request.Kind == RequestKind.ChangeSettings && result.Status == KvStatus.Done)
         {
-            _world.Coverage.Hit("setting changed");
+            world.Coverage.Hit("setting changed");
         }
         else if (result.Status == KvStatus.ConditionFailed)
         {
@@ -258,15 +247,15 @@ internal sealed class SimulatedClient
         {
             foreach (string key in KeysOf(request))
             {
-                _workload.History.ReadCompleted(key, null, 0, result.Revision, _begun);
+                workload.History.ReadCompleted(key, null, 0, result.Revision, _begun);
             }
         }
         else
         {
-            _workload.Invariants.Acknowledged(result.Revision);
+            workload.Invariants.Acknowledged(result.Revision);
             foreach (string key in KeysOf(request))
             {
-                _workload.History.WriteAcknowledged(key, request.Value, result.Revision, _begun);
+                workload.History.WriteAcknowledged(key, request.Value, result.Revision, _begun);
             }
         }
     }
@@ -275,11 +264,11 @@ internal sealed class SimulatedClient
     {
         if (!IsExcused(item))
         {
-            _workload.History.ReadCompleted(key, ValueOf(item), item?.ModRevision ?? 0, revision, _begun);
+            workload.History.ReadCompleted(key, ValueOf(item), item?.ModRevision ?? 0, revision, _begun);
         }
     }
 
-    private bool IsExcused(KvItem? item) => _workload.Invariants.Corruption.IsExpected(_machine!, ValueOf(item));
+    private bool IsExcused(KvItem? item) => workload.Invariants.Corruption.IsExpected(_machine!, ValueOf(item));
 
     private static string? ValueOf(KvItem? item) => item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
 
@@ -290,20 +279,20 @@ internal sealed class SimulatedClient
 
     private void NoteUnknown(SimulatedRequest request)
     {
-        _workload.Counts.WritesUnknown++;
+        workload.Counts.WritesUnknown++;
         if (request.Kind == RequestKind.Coordinate)
         {
-            _workload.Coordination.OnNoResponse(_number, request);
+            workload.Coordination.OnNoResponse(number, request);
         }
 
         if (request.Kind == RequestKind.Write)
         {
-            _workload.Operations.Unknown(_number, _sentAt, request);
+            workload.Operations.Unknown(number, _sentAt, request);
         }
 
         foreach (string key in KeysOf(request))
         {
-            _workload.History.WriteUnknown(key, request.Value);
+            workload.History.WriteUnknown(key, request.Value);
         }
     }
 

@@ -8,29 +8,18 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Faults;
 
 /// <summary>Injects I/O errors, full disks and bit rot into disks that are in use, and checks the consequences.</summary>
-internal sealed class DiskFault
+internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
 {
     private const int NoSpace = 28;
     private const int QuotaExceeded = 122;
     private const int IoError = 5;
 
-    private readonly SimulatedWorld _world;
-    private readonly MembershipWorkload _membership;
-    private readonly ClusterInvariants _invariants;
-    private readonly RandomStream _random;
+    private readonly RandomStream _random = new RandomStream(world.Seed, "disk trouble");
 
     // The durable state of each machine when its disk was damaged, by machine number. A machine must not restart with less data than it had before the damage.
     // A damaged log may lose data only if a power cut also loses the record of how far the log is durable. Startup then cannot tell damage at the end of the
     // log from an interrupted write.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
-
-    public DiskFault(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
-    {
-        _world = world;
-        _membership = membership;
-        _invariants = invariants;
-        _random = new RandomStream(world.Seed, "disk trouble");
-    }
 
     /// <summary>Starts the process on a machine.</summary>
     /// <returns>False if a disk fault prevented the start.</returns>
@@ -57,7 +46,7 @@ internal sealed class DiskFault
         catch (DataDirectoryException exception) when (machine.IsDamaged)
         {
             Replace(machine, exception);
-            _world.Coverage.Hit("damaged disk refused, node replaced");
+            world.Coverage.Hit("damaged disk refused, node replaced");
         }
         catch (DataDirectoryException exception)
         {
@@ -94,14 +83,14 @@ internal sealed class DiskFault
             // injected error can also fail a sync and leave the disk's contents unknown.
             bool isPlanned = exception == machine.Disk.PlannedFailure;
             SimAssert.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
-            _world.Coverage.Hit("log failed");
-            _world.Coverage.Hit("log failed on a full disk", exception.Errno == NoSpace ? 1 : 0);
+            world.Coverage.Hit("log failed");
+            world.Coverage.Hit("log failed on a full disk", exception.Errno == NoSpace ? 1 : 0);
             machine.Kill($"exit code 4: {exception.Message}");
         }
         catch (DataDirectoryException exception) when (machine.IsDamaged)
         {
             Replace(machine, exception);
-            _world.Coverage.Hit("damage found in use, node replaced");
+            world.Coverage.Hit("damage found in use, node replaced");
         }
 
         return false;
@@ -130,7 +119,7 @@ internal sealed class DiskFault
             // After a power cut, the node mistook the damaged end of its log for an interrupted write, and started anyway. The node noticed the loss later,
             // when a heartbeat carried a commit index beyond the end of the node's durable log.
             Replace(machine, exception);
-            _world.Coverage.Hit("lost entries noticed, node replaced");
+            world.Coverage.Hit("lost entries noticed, node replaced");
             return false;
         }
     }
@@ -139,41 +128,41 @@ internal sealed class DiskFault
     private void Replace(SimulatedMachine machine, Exception exception)
     {
         machine.Kill($"exit code 3: {exception.Message}");
-        _membership.LoseDisk(machine);
+        membership.LoseDisk(machine);
     }
 
     public void Fail()
     {
-        SimulatedMachine machine = _world.DrawPresent(_random);
+        SimulatedMachine machine = world.DrawPresent(_random);
         bool isLasting = _random.OneIn(2);
         int errno = _random.Below(4) switch { 0 => QuotaExceeded, 1 => NoSpace, _ => IoError };
         machine.Disk.FailAfter(_random.Between(1, 60), errno, isLasting ? long.MaxValue : _random.Between(1, 3));
-        _world.Trace.Print($"{machine.Id}'s disk is about to fail {(isLasting ? "permanently" : "briefly")} with errno {errno}");
+        world.Trace.Print($"{machine.Id}'s disk is about to fail {(isLasting ? "permanently" : "briefly")} with errno {errno}");
         RestartLater(machine);
     }
 
     public void Fill()
     {
-        SimulatedMachine machine = _world.DrawPresent(_random);
+        SimulatedMachine machine = world.DrawPresent(_random);
         long refusedBefore = machine.Disk.RefusedForSpace;
         machine.Disk.CapacityBytes = machine.Disk.UsedBytes + (_random.OneIn(3) ? _random.Between(0, 150_000) : 0);
-        _world.Trace.Print($"{machine.Id}'s disk has {machine.Disk.CapacityBytes - machine.Disk.UsedBytes} bytes left");
-        _world.Events.After(_random.Between(500_000, 9_000_000), () =>
+        world.Trace.Print($"{machine.Id}'s disk has {machine.Disk.CapacityBytes - machine.Disk.UsedBytes} bytes left");
+        world.Events.After(_random.Between(500_000, 9_000_000), () =>
         {
-            _world.Coverage.Hit("disk full", machine.Disk.RefusedForSpace > refusedBefore ? 1 : 0);
-            _world.Coverage.Hit("log had no space", machine.Replica is { Status.HasLogSpace: false } ? 1 : 0);
+            world.Coverage.Hit("disk full", machine.Disk.RefusedForSpace > refusedBefore ? 1 : 0);
+            world.Coverage.Hit("log had no space", machine.Replica is { Status.HasLogSpace: false } ? 1 : 0);
             machine.Disk.CapacityBytes = long.MaxValue;
-            _world.Trace.Print($"{machine.Id}'s disk has space again");
+            world.Trace.Print($"{machine.Id}'s disk has space again");
             RestartLater(machine);
         });
     }
 
-    public void Rot() => Rot(_world.DrawPresent(_random));
+    public void Rot() => Rot(world.DrawPresent(_random));
 
     // Damages a disk, whether its process runs or not. A machine with a damaged disk counts as lost, since any later read may hit the damage.
     public void Rot(SimulatedMachine machine)
     {
-        if (_membership.IsChangingVoters || machine.IsDamaged || machine.Replica is not { } replica || !_membership.Budget.CanLose([machine]))
+        if (membership.IsChangingVoters || machine.IsDamaged || machine.Replica is not { } replica || !membership.Budget.CanLose([machine]))
         {
             return;
         }
@@ -181,15 +170,15 @@ internal sealed class DiskFault
         long durable = replica.Core.DurableIndex;
 
         // A newly learned term may be lost in a crash, as long as the node has not sent that term in any message.
-        long term = _invariants.DurableHardState(machine).Term;
+        long term = invariants.DurableHardState(machine).Term;
         if (_random.OneIn(2))
         {
             if (DiskDamage.Inflict(machine.Disk, _random, ofSnapshot: _random.OneIn(2)) is { } rot)
             {
                 machine.IsDamaged = Print(machine, rot);
-                _world.Coverage.Hit("disk damaged in use");
+                world.Coverage.Hit("disk damaged in use");
                 _known[machine.Number] = (Math.Min(replica.Core.CommitIndex, durable), term, machine.Disk.SectorsLost);
-                _membership.NoteDiskLoss();
+                membership.NoteDiskLoss();
             }
 
             return;
@@ -197,7 +186,7 @@ internal sealed class DiskFault
 
         machine.Kill("killed");
         machine.IsDamaged = DiskDamage.Inflict(machine.Disk, _random) is { } damage && Print(machine, damage);
-        _membership.NoteDiskLoss();
+        membership.NoteDiskLoss();
         machine.Start();
         if (machine.IsUp)
         {
@@ -205,7 +194,7 @@ internal sealed class DiskFault
                 machine.Replica!.Core.LastEntry.Index >= durable && machine.Replica.Core.Term >= term,
                 $"{machine.Id} keeps running with a log up to {machine.Replica.Core.LastEntry} in term {machine.Replica.Core.Term}, although {durable} was "
                     + $"durable in term {term} before its disk was damaged");
-            _world.Coverage.Hit("damaged disk repaired or harmless");
+            world.Coverage.Hit("damaged disk repaired or harmless");
         }
     }
 
@@ -218,15 +207,15 @@ internal sealed class DiskFault
                 last.Index >= known.Committed && term >= known.Term,
                 $"{machine.Id} starts with a log up to {last} in term {term}, although committed entry {known.Committed} was durable here in term "
                     + $"{known.Term} when its disk was damaged");
-            _world.Coverage.Hit("node started from a disk damaged in use");
+            world.Coverage.Hit("node started from a disk damaged in use");
         }
     }
 
     private bool Print(SimulatedMachine machine, DiskDamage damage)
     {
-        _world.Trace.Print($"{machine.Id}'s disk is damaged: {damage.Description}");
-        _world.Coverage.Hit("disk damaged");
-        _world.Coverage.Hit($"disk damaged: {damage.Kind}");
+        world.Trace.Print($"{machine.Id}'s disk is damaged: {damage.Description}");
+        world.Coverage.Hit("disk damaged");
+        world.Coverage.Hit($"disk damaged: {damage.Kind}");
         return true;
     }
 

@@ -6,27 +6,13 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Faults;
 
 /// <summary>Simulates an operator who repairs a quarantined machine. The operator may first try a restart, which does not help.</summary>
-internal sealed class SimulatedRepairOperator
+/// <param name="isRight">Whether the machine's state looks correct to an operator who compares it with other machines.</param>
+internal sealed class SimulatedRepairOperator(
+    SimulatedWorld world, MembershipWorkload membership, RandomStream random, SimulatedMachine machine, Func<bool> isRight)
 {
-    private readonly SimulatedWorld _world;
-    private readonly MembershipWorkload _membership;
-    private readonly RandomStream _random;
-    private readonly SimulatedMachine _machine;
-    private readonly Func<bool> _isRight;
     private bool _wasRestarted;
     private bool _isAsked;
     private int _incarnation;
-
-    /// <summary>Creates the operator for one machine.</summary>
-    /// <param name="isRight">Whether the machine's state looks correct to an operator who compares it with other machines.</param>
-    public SimulatedRepairOperator(SimulatedWorld world, MembershipWorkload membership, RandomStream random, SimulatedMachine machine, Func<bool> isRight)
-    {
-        _world = world;
-        _membership = membership;
-        _random = random;
-        _machine = machine;
-        _isRight = isRight;
-    }
 
     /// <summary>True if the operator last saw the machine in quarantine.</summary>
     public bool IsQuarantined { get; private set; }
@@ -37,7 +23,7 @@ internal sealed class SimulatedRepairOperator
     /// <summary>Checks whether the machine is quarantined, and if so, restarts it or requests a repair.</summary>
     public void Look()
     {
-        if (_machine.Replica is not { } replica)
+        if (machine.Replica is not { } replica)
         {
             return;
         }
@@ -48,33 +34,33 @@ internal sealed class SimulatedRepairOperator
             return;
         }
 
-        _incarnation = _machine.Incarnation;
+        _incarnation = machine.Incarnation;
         if (!IsQuarantined)
         {
             IsQuarantined = true;
             _isAsked = false;
-            _world.Trace.Print($"{_machine.Id} is quarantined: {report}");
-            _world.Coverage.Hit("node quarantined");
+            world.Trace.Print($"{machine.Id} is quarantined: {report}");
+            world.Coverage.Hit("node quarantined");
         }
-        else if (!_wasRestarted && _random.OneIn(3) && _machine.Disk.FileExists($"{SimulatedMachine.DataPath}/{QuarantineMarker.Name}"))
+        else if (!_wasRestarted && random.OneIn(3) && machine.Disk.FileExists($"{SimulatedMachine.DataPath}/{QuarantineMarker.Name}"))
         {
             Restart();
         }
-        else if (_world.DrawRunning(_random) is { } asked)
+        else if (world.DrawRunning(random) is { } asked)
         {
             _isAsked = true;
-            _membership.Run(AdminOperation.Repair(asked, _machine.Id, trusts: _isRight() && !report.HasMajority, timeoutMs: 1_000, _ => { }));
+            membership.Run(AdminOperation.Repair(asked, machine.Id, trusts: isRight() && !report.HasMajority, timeoutMs: 1_000, _ => { }));
         }
     }
 
     private void Restart()
     {
         _wasRestarted = true;
-        _machine.Kill("an operator restarts it");
-        _machine.Start();
-        bool isLost = _machine.Replica is { Status.Divergence: null };
-        SimAssert.That(!isLost, $"{_machine.Id} was restarted and is no longer quarantined");
-        _world.Coverage.Hit("quarantine survived a restart", _machine.IsUp ? 1 : 0);
+        machine.Kill("an operator restarts it");
+        machine.Start();
+        bool isLost = machine.Replica is { Status.Divergence: null };
+        SimAssert.That(!isLost, $"{machine.Id} was restarted and is no longer quarantined");
+        world.Coverage.Hit("quarantine survived a restart", machine.IsUp ? 1 : 0);
     }
 
     // If the node crashes before its quarantine marker is durable, it detects the fault again after the restart.
@@ -85,9 +71,9 @@ internal sealed class SimulatedRepairOperator
             return;
         }
 
-        bool isSameIncarnation = _incarnation == _machine.Incarnation;
-        SimAssert.That(_isAsked || !isSameIncarnation, $"{_machine.Id} is no longer quarantined, but nobody asked for that");
-        _world.Coverage.Hit("quarantined node repaired", _isAsked && isSameIncarnation ? 1 : 0);
+        bool isSameIncarnation = _incarnation == machine.Incarnation;
+        SimAssert.That(_isAsked || !isSameIncarnation, $"{machine.Id} is no longer quarantined, but nobody asked for that");
+        world.Coverage.Hit("quarantined node repaired", _isAsked && isSameIncarnation ? 1 : 0);
         IsOver = _isAsked;
         IsQuarantined = false;
     }

@@ -2,12 +2,12 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Storage.Snapshots;
+using SnapshotFormat = RaftStore.Kv.Snapshots.SnapshotFormat;
 
 namespace RaftStore.Simulation.Faults;
 

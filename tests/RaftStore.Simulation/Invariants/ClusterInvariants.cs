@@ -204,8 +204,9 @@ internal sealed class ClusterInvariants
 
     private void NoteSnapshots(SimulatedMachine machine)
     {
-        (long taken, long installed) = machine.Replica!.Snapshots;
-        (long Taken, long Installed, DamagedSnapshot? Damaged) now = (taken, installed, machine.Replica.Status.DamagedSnapshot);
+        NodeCounters counters = machine.Replica!.Counters;
+        (long Taken, long Installed, DamagedSnapshot? Damaged) now =
+            (counters.SnapshotsTaken, counters.SnapshotsInstalled, machine.Replica.Status.DamagedSnapshot);
         (long Taken, long Installed, DamagedSnapshot? Damaged) before = _snapshots.GetValueOrDefault(machine.Id);
         if (now == before)
         {

@@ -6,25 +6,17 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Invariants of the membership.</summary>
-internal sealed class ConfigurationInvariants
+internal sealed class ConfigurationInvariants(SimulatedWorld world, ClusterInvariants invariants)
 {
-    private readonly SimulatedWorld _world;
-    private readonly ClusterInvariants _invariants;
     private readonly SortedList<long, Configuration> _committed = [];
     private readonly Dictionary<NodeId, string> _names = [];
     private readonly Dictionary<NodeId, ObservedMembership> _seen = [];
     private readonly SortedSet<string> _neverAdded = new(StringComparer.Ordinal);
-    private readonly HashSet<string> _told = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _told = [];
     private long _committedTerm;
 
-    public ConfigurationInvariants(SimulatedWorld world, ClusterInvariants invariants)
-    {
-        _world = world;
-        _invariants = invariants;
-    }
-
     /// <summary>Called when the cluster has bootstrapped.</summary>
-    public void Bootstrapped() => Commit(0, _world.InitialMembers);
+    public void Bootstrapped() => Commit(0, world.InitialMembers);
 
     /// <summary>The newest configuration that any node has committed, and the index of its entry.</summary>
     public (long Index, Configuration Configuration) Committed { get; private set; }
@@ -85,7 +77,7 @@ internal sealed class ConfigurationInvariants
     public void BecameLeader(SimulatedMachine machine, Func<NodeId, bool> hasVoted)
     {
         RaftNode core = machine.Replica!.Core;
-        _invariants.Coverage.Hit("learner led until a voter could", core.Configuration.IsLearner(machine.Id) ? 1 : 0);
+        invariants.Coverage.Hit("learner led until a voter could", core.Configuration.IsLearner(machine.Id) ? 1 : 0);
         bool isRemoved = core.Term > _committedTerm && Committed.Configuration.WasRemoved(machine.Id);
         SimAssert.That(!isRemoved, $"{machine.Id} leads term {core.Term}, although entry {Committed.Index}, which removed it, is committed");
         CheckMajorities(core.Configuration, id => id == machine.Id || hasVoted(id),
@@ -161,7 +153,7 @@ internal sealed class ConfigurationInvariants
             SimAssert.That(!_neverAdded.Contains(member.Name),
                 $"entry {index} adds {member.Name}, although the caller was told that it was not added");
             bool isVoter = configuration.IsVoter(member.Id) && index > 0;
-            SimAssert.That(!isVoter || _world.Machine(member.Id) is not null || _world.InitialMembers.IsVoter(member.Id),
+            SimAssert.That(!isVoter || world.Machine(member.Id) is not null || world.InitialMembers.IsVoter(member.Id),
                 $"entry {index} makes {member.Id} a voter, although it was never started");
         }
 
@@ -177,7 +169,7 @@ internal sealed class ConfigurationInvariants
     // ZoneFailureTolerance must agree with the simulator's own quorum rule on whether the cluster survives the loss of each zone.
     private void CheckZones(Configuration before, Configuration now)
     {
-        _invariants.Coverage.Hit("member moved to another zone",
+        invariants.Coverage.Hit("member moved to another zone",
             now.Members.Count(member => before.Find(member.Id) is { Zone: not "" } old && old.Zone != member.Zone));
         var tolerance = ZoneFailureTolerance.Of(now);
         foreach (string zone in tolerance.Zones)
@@ -187,21 +179,21 @@ internal sealed class ConfigurationInvariants
                 $"{Describe(now)} {(remains ? "keeps" : "loses")} its quorum without zone {zone}, but the opposite is reported");
         }
 
-        bool IsUp(NodeId id) => _world.Machine(id) is { IsUp: true };
+        bool IsUp(NodeId id) => world.Machine(id) is { IsUp: true };
     }
 
     private void NoteCommitted(Configuration before, Configuration now)
     {
         SimAssert.That(!now.Members.Any(member => before.IsReadReplica(member.Id) && !member.IsReadReplica),
             $"a read replica loses its role in {Describe(now)}");
-        _invariants.Coverage.Hit("read replica added", now.Learners.Count(learner => learner.IsReadReplica && !before.IsMember(learner.Id)));
-        _invariants.Coverage.Hit("read replica removed", before.Learners.Count(learner => learner.IsReadReplica && !now.IsMember(learner.Id)));
-        _invariants.Coverage.Hit("learner promoted", now.Voters.Count(voter => before.IsLearner(voter.Id)));
+        invariants.Coverage.Hit("read replica added", now.Learners.Count(learner => learner.IsReadReplica && !before.IsMember(learner.Id)));
+        invariants.Coverage.Hit("read replica removed", before.Learners.Count(learner => learner.IsReadReplica && !now.IsMember(learner.Id)));
+        invariants.Coverage.Hit("learner promoted", now.Voters.Count(voter => before.IsLearner(voter.Id)));
         if (before.IsJoint && !now.IsJoint)
         {
-            _invariants.Coverage.Hit("joint configuration left");
+            invariants.Coverage.Hit("joint configuration left");
             bool isReplacement = before.VoterIds.Any(id => !before.OutgoingIds.Contains(id)) && before.OutgoingIds.Any(id => !before.KeepsVote(id));
-            _invariants.Coverage.Hit("replacement finished", isReplacement ? 1 : 0);
+            invariants.Coverage.Hit("replacement finished", isReplacement ? 1 : 0);
         }
     }
 
@@ -298,7 +290,7 @@ internal sealed class ConfigurationInvariants
     // durable before that fault.
     private bool IsDurableOn(NodeId id, EntryId entry)
     {
-        SimulatedMachine? machine = _world.Machine(id);
+        SimulatedMachine? machine = world.Machine(id);
         if (machine is null)
         {
             return false;
@@ -306,7 +298,7 @@ internal sealed class ConfigurationInvariants
 
         if (machine.Replica is not { } replica)
         {
-            return machine.IsWiped || machine.IsDamaged || _invariants.IsEntryDurable(machine, entry.Index);
+            return machine.IsWiped || machine.IsDamaged || invariants.IsEntryDurable(machine, entry.Index);
         }
 
         long term = replica.Core.Log.TermAt(entry.Index);
@@ -331,13 +323,13 @@ internal sealed class ConfigurationInvariants
             place--;
         }
 
-        return place < 0 ? _world.InitialMembers : _committed.GetValueAtIndex(place);
+        return place < 0 ? world.InitialMembers : _committed.GetValueAtIndex(place);
     }
 
     // A new member may use the configuration from its join response even before it has applied that configuration's entry.
     private bool IsOf(long index, Configuration configuration, NodeId holder)
     {
-        Configuration told = _world.Machine(holder)!.Identity!.InitialMembers;
+        Configuration told = world.Machine(holder)!.Identity!.InitialMembers;
         return AreEqual(configuration, At(index)) || (AreEqual(configuration, told) && _committed.Any(one => one.Key > index && AreEqual(one.Value, told)));
     }
 
@@ -346,17 +338,17 @@ internal sealed class ConfigurationInvariants
 
     private void NoteCoverage(NodeId id, ObservedMembership before, ObservedMembership now)
     {
-        _invariants.Coverage.Hit("joint configuration entered", now.Configuration.IsJoint && !before.Configuration.IsJoint ? 1 : 0);
-        _invariants.Coverage.Hit("uncommitted change reverted", now.Index < before.Index ? 1 : 0);
-        _invariants.Coverage.Hit("leader removed itself",
+        invariants.Coverage.Hit("joint configuration entered", now.Configuration.IsJoint && !before.Configuration.IsJoint ? 1 : 0);
+        invariants.Coverage.Hit("uncommitted change reverted", now.Index < before.Index ? 1 : 0);
+        invariants.Coverage.Hit("leader removed itself",
             before.Role == RaftRole.Leader && now.Role != RaftRole.Leader && now.Configuration.WasRemoved(id) ? 1 : 0);
         if (now.Index < before.Index)
         {
-            _world.Trace.Print($"{id} drops the members of entry {before.Index} and returns to those of entry {now.Index}");
+            world.Trace.Print($"{id} drops the members of entry {before.Index} and returns to those of entry {now.Index}");
         }
         else if (!ReferenceEquals(now.Configuration, before.Configuration) && _told.Add($"{now.Index} {Describe(now.Configuration)}"))
         {
-            _world.Trace.Print($"entry {now.Index} changes the members, first on {id}: {Describe(now.Configuration)}");
+            world.Trace.Print($"entry {now.Index} changes the members, first on {id}: {Describe(now.Configuration)}");
         }
     }
 

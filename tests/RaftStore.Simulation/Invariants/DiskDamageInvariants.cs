@@ -9,22 +9,15 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>Checks startup after a single disk fault: the node must either refuse to start and name the file, or recover all its data. The node must never run
 /// with a shortened log, a different vote or a different state. The check damages a copy of a running machine's disk, taken as if the process had just been
 /// killed.</summary>
-internal sealed class DiskDamageInvariants
+internal sealed class DiskDamageInvariants(SimulatedWorld world)
 {
     private const long MaxEveryUs = 8_000_000;
 
-    private readonly SimulatedWorld _world;
-    private readonly RandomStream _random;
+    private readonly RandomStream _random = new RandomStream(world.Seed, "damage");
 
-    public DiskDamageInvariants(SimulatedWorld world)
+    public void Start() => world.Later(_random.Between(1, MaxEveryUs), () =>
     {
-        _world = world;
-        _random = new RandomStream(world.Seed, "damage");
-    }
-
-    public void Start() => _world.Later(_random.Between(1, MaxEveryUs), () =>
-    {
-        if (_world.DrawRunning(_random) is { IsDamaged: false } machine)
+        if (world.DrawRunning(_random) is { IsDamaged: false } machine)
         {
             Try(machine);
         }
@@ -51,7 +44,7 @@ internal sealed class DiskDamageInvariants
             bool isNamed = refusal.Path.StartsWith(SimulatedMachine.DataPath);
             SimAssert.That(isNamed && refusal.Message.Contains(refusal.Path),
                 $"{damage} is refused without naming a file: {refusal.Message}");
-            _world.Coverage.Hit($"damaged {damage.Region} refused");
+            world.Coverage.Hit($"damaged {damage.Region} refused");
             return;
         }
 
@@ -75,7 +68,7 @@ internal sealed class DiskDamageInvariants
             SimAssert.That(isSame, $"{which}: startup finds {batch} in place of {whole.Start.Batches[place]}");
         }
 
-        _world.Coverage.Hit($"damaged {damage.Region} repaired or harmless");
+        world.Coverage.Hit($"damaged {damage.Region} repaired or harmless");
     }
 
     private static RecoveredState Recover(SimulatedDisk disk)

@@ -9,24 +9,15 @@ namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Invariants of the durable state of the disks. Each disk is copied without its unsynced data, as after a worst-case power cut. The product's own
 /// recovery code then reads the copy.</summary>
-internal sealed class DurabilityInvariants
+internal sealed class DurabilityInvariants(SimulatedWorld world, ConfigurationInvariants configurations)
 {
     /// <summary>Only one in this many entries is checked, because reading a durable image costs far more than a simulation step.</summary>
     private const int CheckedOneIn = 8;
 
-    private readonly SimulatedWorld _world;
-    private readonly ConfigurationInvariants _configurations;
-    private readonly RandomStream _random;
+    private readonly RandomStream _random = new RandomStream(world.Seed, "platters");
     private readonly Dictionary<int, DurableStateReader> _readers = [];
     private readonly Dictionary<int, (long Version, long LastIndex)> _ends = [];
     private readonly SortedSet<(long Revision, long Index)> _states = [(1, 0)];
-
-    public DurabilityInvariants(SimulatedWorld world, ConfigurationInvariants configurations)
-    {
-        _world = world;
-        _configurations = configurations;
-        _random = new RandomStream(world.Seed, "platters");
-    }
 
     /// <summary>Records a store's revision at the given applied index.</summary>
     public void Shows(long revision, long index) => _states.Add((revision, index));
@@ -60,16 +51,16 @@ internal sealed class DurabilityInvariants
         {
             if (!holders.TryGetValue(id, out bool holds))
             {
-                holders[id] = holds = _world.Machine(id) is { } machine && (machine.IsWiped || machine.IsDamaged || IsEntryDurable(machine, index));
+                holders[id] = holds = world.Machine(id) is { } machine && (machine.IsWiped || machine.IsDamaged || IsEntryDurable(machine, index));
             }
 
             return holds;
         }
 
         // A configuration takes effect when it is appended, so the leader may have used the quorum of an uncommitted configuration.
-        (long committedIndex, Configuration committed) = _configurations.Committed;
-        bool isSafe = ConfigurationInvariants.Decides(committed, Holds) || _world.Machines.Any(machine => !machine.Id.IsNone
-            && _configurations.LastOf(machine.Id) is (long last, { } configuration) && last > committedIndex
+        (long committedIndex, Configuration committed) = configurations.Committed;
+        bool isSafe = ConfigurationInvariants.Decides(committed, Holds) || world.Machines.Any(machine => !machine.Id.IsNone
+            && configurations.LastOf(machine.Id) is (long last, { } configuration) && last > committedIndex
                 && ConfigurationInvariants.Decides(configuration, Holds));
         SimAssert.That(isSafe,
             $"{what}, but out of {ConfigurationInvariants.Describe(committed)} only the disks of "
@@ -94,9 +85,9 @@ internal sealed class DurabilityInvariants
     /// <summary>Checks the configuration in a snapshot that a machine has just taken.</summary>
     public void CheckSnapshot(SimulatedMachine machine)
     {
-        if (SnapshotStore.OpenReadOnly(machine.Disk, machine.SnapshotPath, _world.Cluster).Latest is { } latest)
+        if (SnapshotStore.OpenReadOnly(machine.Disk, machine.SnapshotPath, world.Cluster).Latest is { } latest)
         {
-            _configurations.CheckSnapshot(machine.Id, latest.Metadata);
+            configurations.CheckSnapshot(machine.Id, latest.Metadata);
         }
     }
 
@@ -107,14 +98,14 @@ internal sealed class DurabilityInvariants
         try
         {
             using DataDirectory directory = DataDirectory.Open(copy, SimulatedMachine.DataPath);
-            SnapshotStore snapshots = SnapshotStore.Open(copy, directory.SnapshotPath, _world.Cluster);
+            SnapshotStore snapshots = SnapshotStore.Open(copy, directory.SnapshotPath, world.Cluster);
             if (snapshots.Latest is { } latest)
             {
-                _configurations.CheckSnapshot(machine.Id, latest.Metadata);
+                configurations.CheckSnapshot(machine.Id, latest.Metadata);
             }
 
             EntryId snapshot = snapshots.Latest?.Metadata.LastIncluded ?? EntryId.Zero;
-            using WriteAheadLog log = WriteAheadLog.Open(copy, directory.WalPath, _world.Cluster, SimulatedMachine.Wal, snapshot, out RecoveredLog recovered);
+            using WriteAheadLog log = WriteAheadLog.Open(copy, directory.WalPath, world.Cluster, SimulatedMachine.Wal, snapshot, out RecoveredLog recovered);
             return recovered;
         }
         catch (DataDirectoryException exception)
@@ -151,7 +142,7 @@ internal sealed class DurabilityInvariants
     {
         if (!_readers.TryGetValue(machine.Number, out DurableStateReader? reader))
         {
-            _readers.Add(machine.Number, reader = new DurableStateReader(_world.Cluster));
+            _readers.Add(machine.Number, reader = new DurableStateReader(world.Cluster));
         }
 
         try

@@ -6,23 +6,16 @@ namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Repeatedly reads a machine's durable image with the product's own recovery code. Data that has not changed since the previous read is not parsed
 /// again. Every read compares the bytes with those of the previous read, so corruption is detected even in parts that were parsed earlier.</summary>
-internal sealed class DurableStateReader
+internal sealed class DurableStateReader(ClusterId cluster)
 {
     private const string WalPath = $"{SimulatedMachine.DataPath}/wal";
     private const string SnapshotPath = $"{SimulatedMachine.DataPath}/snapshots";
 
-    private readonly ClusterId _cluster;
-    private readonly LiveLogReader _log;
-    private Dictionary<string, DurableFileImage> _images = new(StringComparer.Ordinal);
+    private readonly LiveLogReader _log = new LiveLogReader(WalPath, cluster);
+    private Dictionary<string, DurableFileImage> _images = [];
     private IReadOnlyList<string> _snapshots = [];
     private SnapshotFile? _latest;
     private bool _hasLooked;
-
-    public DurableStateReader(ClusterId cluster)
-    {
-        _cluster = cluster;
-        _log = new LiveLogReader(WalPath, cluster);
-    }
 
     /// <summary>The log, as found by the most recent read of the disk.</summary>
     public LiveLogReader Log => _log;
@@ -38,7 +31,7 @@ internal sealed class DurableStateReader
         IReadOnlyList<string> snapshots = durable.ListFiles(SnapshotPath);
         if (!hadLooked || !snapshots.SequenceEqual(_snapshots) || !snapshots.All(name => IsUnchanged(durable, $"{SnapshotPath}/{name}", long.MaxValue)))
         {
-            _latest = SnapshotStore.OpenReadOnly(durable, SnapshotPath, _cluster).Latest;
+            _latest = SnapshotStore.OpenReadOnly(durable, SnapshotPath, cluster).Latest;
             _snapshots = snapshots;
         }
 
@@ -52,7 +45,7 @@ internal sealed class DurableStateReader
 
     private void Remember(DurableFileSystemView durable)
     {
-        Dictionary<string, DurableFileImage> images = new(StringComparer.Ordinal);
+        Dictionary<string, DurableFileImage> images = [];
         foreach (string path in durable.ListFiles(WalPath).Select(name => $"{WalPath}/{name}").Concat(_snapshots.Select(name => $"{SnapshotPath}/{name}")))
         {
             images.Add(path, _images.TryGetValue(path, out DurableFileImage image) && durable.IsUnchanged(path, image, long.MaxValue)

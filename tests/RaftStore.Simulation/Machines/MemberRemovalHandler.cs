@@ -3,7 +3,7 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Machines;
 
 /// <summary>Simulates how a process learns of its removal from the cluster and then stops.</summary>
-internal sealed class MemberRemovalHandler
+internal sealed class MemberRemovalHandler(SimulatedWorld world, SimulatedMachine machine)
 {
     /// <summary>The longest delay before a removed process stops. A real server polls for its removal ten times a second, and then shuts down.</summary>
     private const long MaxLeavingUs = 150_000;
@@ -11,17 +11,8 @@ internal sealed class MemberRemovalHandler
     /// <summary>The mean number of ticks between reconnections to a peer; 300 ticks are three seconds.</summary>
     private const int DialOneInTicks = 300;
 
-    private readonly SimulatedWorld _world;
-    private readonly SimulatedMachine _machine;
-    private readonly RandomStream _random;
+    private readonly RandomStream _random = new RandomStream(world.Seed, $"departure {machine.Number}");
     private bool _isBegun;
-
-    public MemberRemovalHandler(SimulatedWorld world, SimulatedMachine machine)
-    {
-        _world = world;
-        _machine = machine;
-        _random = new RandomStream(world.Seed, $"departure {machine.Number}");
-    }
 
     /// <summary>Called when the process has ended. A restarted process does not remember that the member was removed.</summary>
     public void Reset() => _isBegun = false;
@@ -32,8 +23,8 @@ internal sealed class MemberRemovalHandler
         if (!_isBegun)
         {
             _isBegun = true;
-            _world.Trace.Print($"{_machine.Id} was removed ({source})");
-            _machine.Schedule(_random.Between(1_000, MaxLeavingUs), _machine.Leave);
+            world.Trace.Print($"{machine.Id} was removed ({source})");
+            machine.Schedule(_random.Between(1_000, MaxLeavingUs), machine.Leave);
         }
     }
 
@@ -41,9 +32,9 @@ internal sealed class MemberRemovalHandler
     /// handshake.</summary>
     public void Dial()
     {
-        if (_random.OneIn(DialOneInTicks) && !_machine.IsPaused && _world.DrawRunning(_random) is { IsPaused: false } peer
-            && !_world.Network.IsCut(_machine.Id, peer.Id) && !_world.Network.IsCut(peer.Id, _machine.Id)
-            && peer.Replica!.Status.AppliedConfiguration.WasRemoved(_machine.Id))
+        if (_random.OneIn(DialOneInTicks) && !machine.IsPaused && world.DrawRunning(_random) is { IsPaused: false } peer
+            && !world.Network.IsCut(machine.Id, peer.Id) && !world.Network.IsCut(peer.Id, machine.Id)
+            && peer.Replica!.Status.AppliedConfiguration.WasRemoved(machine.Id))
         {
             Begin($"{peer.Id} says so");
         }

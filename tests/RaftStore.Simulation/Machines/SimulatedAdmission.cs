@@ -19,8 +19,10 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
 
     public SimulatedAdmission(SimulatedWorld world, SimulatedMachine machine)
     {
-        (_world, _machine) = (world, machine);
-        AdaptiveLimit limit = new(world.Profile.MinSeats, 4 * world.Profile.MinSeats, TimeSpan.FromMilliseconds(5), () => machine.Replica!.ApplyTimeUs);
+        _world = world;
+        _machine = machine;
+        int minSeats = world.Profile.MinSeats;
+        AdaptiveLimit limit = new(minSeats, 4 * minSeats, TimeSpan.FromMilliseconds(5), () => machine.Replica!.Counters.ApplyTimeUs);
         _level = new PriorityLevel("requests", limit, this) { MaxWaiting = MaxWaiting, Resume = Resume };
     }
 

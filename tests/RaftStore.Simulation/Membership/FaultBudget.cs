@@ -8,26 +8,15 @@ namespace RaftStore.Simulation.Membership;
 /// <summary>Decides which machines may be lost permanently. The remaining machines must form a quorum of the active configuration, and of any configuration
 /// that may follow automatically. A joint configuration needs a quorum of both voter sets. Because a quorum always survives, a stuck cluster indicates a
 /// bug.</summary>
-internal sealed class FaultBudget
+internal sealed class FaultBudget(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
 {
-    private readonly SimulatedWorld _world;
-    private readonly MembershipWorkload _membership;
-    private readonly ClusterInvariants _invariants;
-    private readonly RandomStream _random;
-
-    public FaultBudget(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
-    {
-        _world = world;
-        _membership = membership;
-        _invariants = invariants;
-        _random = new RandomStream(world.Seed, "atlas");
-    }
+    private readonly RandomStream _random = new RandomStream(world.Seed, "atlas");
 
     /// <summary>True if the cluster can tolerate losing these machines in addition to the machines already lost.</summary>
     public bool CanLose(IReadOnlyCollection<SimulatedMachine> machines)
     {
         return PossibleVoters()
-            .All(voters => HasMajority(voters, id => _world.Machine(id) is { MayRun: true, IsDamaged: false } machine && !machines.Contains(machine)));
+            .All(voters => HasMajority(voters, id => world.Machine(id) is { MayRun: true, IsDamaged: false } machine && !machines.Contains(machine)));
     }
 
     /// <summary>True if the cluster keeps a quorum of working voters after the given member is removed.</summary>
@@ -36,7 +25,7 @@ internal sealed class FaultBudget
         foreach (Configuration configuration in PossibleConfigurations())
         {
             NodeId[] rest = [.. configuration.VoterIds.Where(id => id != member)];
-            if (rest.Length == 0 || !HasMajority(rest, id => _world.Machine(id) is { MayRun: true, IsDamaged: false }))
+            if (rest.Length == 0 || !HasMajority(rest, id => world.Machine(id) is { MayRun: true, IsDamaged: false }))
             {
                 return false;
             }
@@ -50,10 +39,10 @@ internal sealed class FaultBudget
     public IReadOnlyList<SimulatedMachine> DrawPermanentFailures()
     {
         List<SimulatedMachine> broken = [];
-        SimulatedMachine[]? zone = _world.Present.Where(machine => machine.Zone.Length > 0).GroupBy(machine => machine.Zone).Select(same => same.ToArray())
+        SimulatedMachine[]? zone = world.Present.Where(machine => machine.Zone.Length > 0).GroupBy(machine => machine.Zone).Select(same => same.ToArray())
             .Where(CanLose).MaxBy(machines => machines.Length);
-        bool mayQuarantine = _world.Profile.Has(Fault.FalseHashes) || _world.Profile.Has(Fault.CorruptState);
-        if ((_random.OneIn(2) && zone is null) || _membership.IsChangingVoters || mayQuarantine)
+        bool mayQuarantine = world.Profile.Has(Fault.FalseHashes) || world.Profile.Has(Fault.CorruptState);
+        if ((_random.OneIn(2) && zone is null) || membership.IsChangingVoters || mayQuarantine)
         {
             // Let every machine recover. A pending membership change may need every machine to be running. A quarantined machine cannot take over from a broken
             // leader.
@@ -62,11 +51,11 @@ internal sealed class FaultBudget
 
         if (zone is not null)
         {
-            _world.Coverage.Hit("zone lost for good");
+            world.Coverage.Hit("zone lost for good");
             return zone;
         }
 
-        List<SimulatedMachine> candidates = [.. _world.Present];
+        List<SimulatedMachine> candidates = [.. world.Present];
         while (candidates.Count > 0)
         {
             SimulatedMachine one = candidates[_random.Below(candidates.Count)];
@@ -84,11 +73,11 @@ internal sealed class FaultBudget
     /// this method returns.</summary>
     private IEnumerable<Configuration> PossibleConfigurations()
     {
-        (long index, Configuration committed) = _invariants.CommittedConfiguration;
+        (long index, Configuration committed) = invariants.CommittedConfiguration;
         yield return committed;
-        foreach (SimulatedMachine machine in _world.Machines.Where(machine => machine.MayRun))
+        foreach (SimulatedMachine machine in world.Machines.Where(machine => machine.MayRun))
         {
-            if (_invariants.LastConfigurationOf(machine.Id) is (long last, { } configuration) && last > index)
+            if (invariants.LastConfigurationOf(machine.Id) is (long last, { } configuration) && last > index)
             {
                 yield return configuration;
             }
@@ -113,7 +102,7 @@ internal sealed class FaultBudget
                 SortedSet<NodeId> voters = [.. configuration.VoterIds];
                 for (int place = 0; place < coming.Length; place++)
                 {
-                    if ((chosen & (1 << place)) != 0 && _world.Machine(coming[place].Id) is not null)
+                    if ((chosen & (1 << place)) != 0 && world.Machine(coming[place].Id) is not null)
                     {
                         voters.Remove(coming[place].Replaces);
                         voters.Add(coming[place].Id);

@@ -7,22 +7,11 @@ namespace RaftStore.Simulation.Membership;
 
 /// <summary>Proposes membership changes at the worst moments: before the leader has committed an entry in its term, and during another change. This class calls
 /// the Raft core directly, because the event loop would delay each change until it is safe.</summary>
-internal sealed class MembershipRaceInjector
+internal sealed class MembershipRaceInjector(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
 {
     private const int AsksOneIn = 3;
 
-    private readonly SimulatedWorld _world;
-    private readonly MembershipWorkload _membership;
-    private readonly ClusterInvariants _invariants;
-    private readonly RandomStream _random;
-
-    public MembershipRaceInjector(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
-    {
-        _world = world;
-        _membership = membership;
-        _invariants = invariants;
-        _random = new RandomStream(world.Seed, "hurried operator");
-    }
+    private readonly RandomStream _random = new RandomStream(world.Seed, "hurried operator");
 
     public void AfterIteration(SimulatedMachine machine)
     {
@@ -34,10 +23,10 @@ internal sealed class MembershipRaceInjector
         }
 
         MembershipResult result = core.ChangeMembership(Draw(core.Configuration));
-        _world.Trace.Note((long)result.Status);
-        _world.Coverage.Hit("change refused before the term's no-op", result.Status == MembershipStatus.TermNotCommitted ? 1 : 0);
-        _world.Coverage.Hit("second change refused during another", result.Status == MembershipStatus.ChangePending ? 1 : 0);
-        _invariants.AfterIteration(machine);
+        world.Trace.Note((long)result.Status);
+        world.Coverage.Hit("change refused before the term's no-op", result.Status == MembershipStatus.TermNotCommitted ? 1 : 0);
+        world.Coverage.Hit("second change refused during another", result.Status == MembershipStatus.ChangePending ? 1 : 0);
+        invariants.AfterIteration(machine);
         machine.ScheduleLoop(0);
     }
 
@@ -45,7 +34,7 @@ internal sealed class MembershipRaceInjector
     private MembershipChange Draw(Configuration members)
     {
         Member any = members.Members[_random.Below(members.Members.Length)];
-        return _random.OneIn(2) && _membership.Budget.CanRemove(any.Id) && !_membership.IsDiskLossRecent
+        return _random.OneIn(2) && membership.Budget.CanRemove(any.Id) && !membership.IsDiskLossRecent
             ? new MemberRemoval(any.Id, Force: false)
             : new MemberUpdate(any.Id, null, $"http://hurry-{_random.Below(100)}", null);
     }

@@ -24,7 +24,7 @@ internal sealed class MembershipWorkload
     private readonly List<AdminOperation> _operations = [];
     private readonly Dictionary<SimulatedMachine, SimulatedJoinEndpoint> _joiners = [];
     private readonly List<SimulatedOperator> _operators = [];
-    private readonly HashSet<string> _readReplicas = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _readReplicas = [];
     private readonly MembershipRaceInjector _racing;
     private long _votersQuietFromUs = -1;
     private long _wipedUs = -LingerUs;

@@ -7,29 +7,18 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Membership;
 
 /// <summary>An operator who runs one admin operation at a time, through any node that responds.</summary>
-internal sealed class SimulatedOperator
+internal sealed class SimulatedOperator(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants, int number)
 {
     private const int MaxMembers = 7;
     private const int MaxMachines = 14;
     private const long MaxTimeoutMs = 6_000;
 
-    private readonly SimulatedWorld _world;
-    private readonly MembershipWorkload _membership;
-    private readonly ClusterInvariants _invariants;
-    private readonly RandomStream _random;
-
-    public SimulatedOperator(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants, int number)
-    {
-        _world = world;
-        _membership = membership;
-        _invariants = invariants;
-        _random = new RandomStream(world.Seed, $"operator {number}");
-    }
+    private readonly RandomStream _random = new RandomStream(world.Seed, $"operator {number}");
 
     /// <summary>Schedules the operator's next admin operation after a random delay.</summary>
-    public void Begin() => _world.Later(_random.Between(1, 2000L * _world.Profile.MeanMs(Fault.Membership)), () =>
+    public void Begin() => world.Later(_random.Between(1, 2000L * world.Profile.MeanMs(Fault.Membership)), () =>
     {
-        if (_world.DrawRunning(_random) is not { } asked || !TryDoSomething(asked, asked.Replica!.Status.AppliedConfiguration))
+        if (world.DrawRunning(_random) is not { } asked || !TryDoSomething(asked, asked.Replica!.Status.AppliedConfiguration))
         {
             Begin();
         }
@@ -47,10 +36,10 @@ internal sealed class SimulatedOperator
 
     private bool TryBringIn(Configuration members)
     {
-        if (members.Members.Length < MaxMembers && _world.Machines.Count < MaxMachines)
+        if (members.Members.Length < MaxMembers && world.Machines.Count < MaxMachines)
         {
             NodeId replaces = _random.OneIn(3) ? members.VoterIds[_random.Below(members.VoterIds.Length)] : NodeId.None;
-            _membership.Join(_world.AddMachine(), autoPromote: !_random.OneIn(4), replaces);
+            membership.Join(world.AddMachine(), autoPromote: !_random.OneIn(4), replaces);
         }
 
         return false;
@@ -67,7 +56,7 @@ internal sealed class SimulatedOperator
     private bool TryPromote(SimulatedMachine asked, Configuration members)
     {
         // Do not promote a learner soon after a disk loss. A promotion needs enough live voters, and the leader may still count the lost voter as live.
-        return !members.Learners.IsEmpty && !_membership.IsDiskLossRecent
+        return !members.Learners.IsEmpty && !membership.IsDiskLossRecent
             && Change(asked, new LearnerPromotion(members.Learners[_random.Below(members.Learners.Length)].Id));
     }
 
@@ -76,23 +65,23 @@ internal sealed class SimulatedOperator
         NodeId leader = asked.Replica!.Status.Leader;
         NodeId id = members.IsMember(leader) && _random.OneIn(3) ? leader : Any(members).Id;
         bool isShrinking = members.IsVoter(id) && members.VoterIds.Length <= 3 && !_random.OneIn(4);
-        if (isShrinking || !_membership.Budget.CanRemove(id) || _membership.IsDiskLossRecent)
+        if (isShrinking || !membership.Budget.CanRemove(id) || membership.IsDiskLossRecent)
         {
             return false;
         }
 
-        bool force = _random.OneIn(4) && members.AllVoterIds.All(voter => _world.Machine(voter) is { MayRun: true });
+        bool force = _random.OneIn(4) && members.AllVoterIds.All(voter => world.Machine(voter) is { MayRun: true });
         return Change(asked, new MemberRemoval(id, force));
     }
 
     private bool Change(SimulatedMachine asked, MembershipChange change)
     {
-        _membership.Run(AdminOperation.Change(asked, change, _random.Between(500, MaxTimeoutMs), outcome =>
+        membership.Run(AdminOperation.Change(asked, change, _random.Between(500, MaxTimeoutMs), outcome =>
         {
-            _world.Trace.Print($"an operator asks {asked.Id} to {Description(change)}: {IdentifierFormatter.Of(outcome.Result)}");
-            _world.Coverage.Hit($"operator was told {outcome.Result}");
-            _invariants.Told(change, outcome);
-            _world.Coverage.Hit("learner lagged and was not promoted", outcome.Result == AdminResult.NotCaughtUp ? 1 : 0);
+            world.Trace.Print($"an operator asks {asked.Id} to {Description(change)}: {IdentifierFormatter.Of(outcome.Result)}");
+            world.Coverage.Hit($"operator was told {outcome.Result}");
+            invariants.Told(change, outcome);
+            world.Coverage.Hit("learner lagged and was not promoted", outcome.Result == AdminResult.NotCaughtUp ? 1 : 0);
             Begin();
         }));
         return true;
@@ -102,14 +91,14 @@ internal sealed class SimulatedOperator
     private bool Transfer(SimulatedMachine asked, Configuration members)
     {
         NodeId target = _random.OneIn(4) ? NodeId.None : Any(members).Id;
-        _membership.Run(AdminOperation.Transfer(asked, target, _random.Between(500, MaxTimeoutMs), outcome =>
+        membership.Run(AdminOperation.Transfer(asked, target, _random.Between(500, MaxTimeoutMs), outcome =>
         {
-            _world.Trace.Print(
+            world.Trace.Print(
                 $"an operator asks {asked.Id} to make {(target.IsNone ? "another machine" : target)} lead: "
                 + $"{IdentifierFormatter.Of(outcome.Result)}{(outcome.Result == AdminResult.Done ? $", {outcome.Member}" : "")}");
-            _world.Coverage.Hit("transfer succeeded", outcome.Result == AdminResult.Done ? 1 : 0);
-            _world.Coverage.Hit("transfer failed and cleared", outcome.Result == AdminResult.TransferFailed ? 1 : 0);
-            _world.Coverage.Hit("transfer refused", outcome.Result is AdminResult.Lagging or AdminResult.NoSuchVoter ? 1 : 0);
+            world.Coverage.Hit("transfer succeeded", outcome.Result == AdminResult.Done ? 1 : 0);
+            world.Coverage.Hit("transfer failed and cleared", outcome.Result == AdminResult.TransferFailed ? 1 : 0);
+            world.Coverage.Hit("transfer refused", outcome.Result is AdminResult.Lagging or AdminResult.NoSuchVoter ? 1 : 0);
             Begin();
         }));
         return true;

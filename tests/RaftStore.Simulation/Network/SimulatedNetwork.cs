@@ -4,7 +4,7 @@ namespace RaftStore.Simulation.Network;
 
 /// <summary>Carries encoded frames between machines, and may delay, duplicate, reorder or drop them. Each direction between two machines has its own link, so
 /// one-way faults are possible. A link can be cut, throttled or half-open.</summary>
-public sealed class SimulatedNetwork
+public sealed class SimulatedNetwork(EventHeap events, RandomStream random, Action<NodeId, NodeId, PeerChannel, byte[]> deliver)
 {
     private const long MinDelayUs = 20;
     private const long MaxSlowUs = 500_000;
@@ -15,19 +15,8 @@ public sealed class SimulatedNetwork
     /// <summary>The real transport closes a connection on which nothing arrives for three election timeouts.</summary>
     private const long SilenceTimeoutUs = 6_000_000;
 
-    private readonly EventHeap _events;
-    private readonly RandomStream _random;
-    private readonly Action<NodeId, NodeId, PeerChannel, byte[]> _deliver;
     private readonly Dictionary<(NodeId From, NodeId To), SimulatedLink> _links = [];
     private readonly List<Partition> _raised = [];
-
-    /// <summary>Creates a network that passes arriving frames to <paramref name="deliver"/> (from, to, channel, frame).</summary>
-    public SimulatedNetwork(EventHeap events, RandomStream random, Action<NodeId, NodeId, PeerChannel, byte[]> deliver)
-    {
-        _events = events;
-        _random = random;
-        _deliver = deliver;
-    }
 
     /// <summary>How unreliable the network is now.</summary>
     public NetworkFaults Faults { get; set; } = NetworkFaults.None;
@@ -144,15 +133,15 @@ public sealed class SimulatedNetwork
         }
 
         waitUs += link.ExtraDelayUs;
-        bool isReplayed = _random.PerMille(Faults.ReplayPerMille);
-        if (_random.PerMille(Faults.LossPerMille))
+        bool isReplayed = random.PerMille(Faults.ReplayPerMille);
+        if (random.PerMille(Faults.LossPerMille))
         {
             Counts.Lost++;
             Trouble(link);
         }
         else
         {
-            long atUs = _events.NowUs + waitUs + DrawDelayUs();
+            long atUs = events.NowUs + waitUs + DrawDelayUs();
             if (Faults.IsOrdered)
             {
                 atUs = Math.Max(atUs, connection.LastArrivalUs + 1);
@@ -169,7 +158,7 @@ public sealed class SimulatedNetwork
         {
             Counts.Replayed++;
             Trouble(link);
-            Schedule(link, from, to, channel, bytes, _events.NowUs + waitUs + DrawDelayUs());
+            Schedule(link, from, to, channel, bytes, events.NowUs + waitUs + DrawDelayUs());
         }
 
         return true;
@@ -193,8 +182,8 @@ public sealed class SimulatedNetwork
     {
         SimulatedLink link = LinkOf(from, to);
         SimulatedLink.Connection connection = link.Connections[(int)channel];
-        long untilUs = connection.StalledUntilUs = _events.NowUs + SilenceTimeoutUs;
-        _events.At(untilUs, () =>
+        long untilUs = connection.StalledUntilUs = events.NowUs + SilenceTimeoutUs;
+        events.At(untilUs, () =>
         {
             if (connection.StalledUntilUs == untilUs)
             {
@@ -214,26 +203,26 @@ public sealed class SimulatedNetwork
             return true;
         }
 
-        long leavesAtUs = Math.Max(_events.NowUs, connection.FreeAtUs) + (lengthBytes * 1_000_000L / link.BytesPerSecond);
-        if (connection.FreeAtUs > _events.NowUs + MaxQueuedUs)
+        long leavesAtUs = Math.Max(events.NowUs, connection.FreeAtUs) + (lengthBytes * 1_000_000L / link.BytesPerSecond);
+        if (connection.FreeAtUs > events.NowUs + MaxQueuedUs)
         {
             Counts.Refused++;
             return false;
         }
 
         connection.FreeAtUs = leavesAtUs;
-        waitUs = leavesAtUs - _events.NowUs;
+        waitUs = leavesAtUs - events.NowUs;
         Counts.Queued++;
         return true;
     }
 
     private long DrawDelayUs()
     {
-        long delayUs = _random.Between(MinDelayUs, Faults.MaxDelayUs);
-        return _random.PerMille(Faults.SlowPerMille) ? delayUs + _random.Between(0, MaxSlowUs) : delayUs;
+        long delayUs = random.Between(MinDelayUs, Faults.MaxDelayUs);
+        return random.PerMille(Faults.SlowPerMille) ? delayUs + random.Between(0, MaxSlowUs) : delayUs;
     }
 
-    private void Schedule(SimulatedLink link, NodeId from, NodeId to, PeerChannel channel, byte[] bytes, long atUs) => _events.At(atUs, () =>
+    private void Schedule(SimulatedLink link, NodeId from, NodeId to, PeerChannel channel, byte[] bytes, long atUs) => events.At(atUs, () =>
     {
         if (link.Partitions > 0)
         {
@@ -242,10 +231,10 @@ public sealed class SimulatedNetwork
             return;
         }
 
-        _deliver(from, to, channel, bytes);
+        deliver(from, to, channel, bytes);
     });
 
-    private void Trouble(SimulatedLink link) => link.LastFaultUs = _events.NowUs;
+    private void Trouble(SimulatedLink link) => link.LastFaultUs = events.NowUs;
 
     private void MakeAnew(SimulatedLink link)
     {

@@ -216,13 +216,13 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
     /// <summary>Deletes all keys as a queue's consumer does, and pauses before it reads them. Nobody else has them, so the response must be whole.</summary>
     private async Task DrainAsync() => await Client.CallAsync<bool>(async (host, call) =>
     {
-        long installed = host.StartedReplica.Snapshots.Installed;
+        long installed = host.StartedReplica.Counters.SnapshotsInstalled;
         using ChangeOutcome outcome = await host.Store.DeleteWithPreviousAsync(call, Keys);
         if (outcome is { Problem: null, Result.Deferred: { } deleted })
         {
             await host.DelayAsync(_random.Below(6_000));
             long count = CountItems(outcome.Reader!, deleted);
-            SimAssert.That(count == outcome.Result.Deleted || host.StartedReplica.Snapshots.Installed > installed || host.StartedReplica.View is null,
+            SimAssert.That(count == outcome.Result.Deleted || host.StartedReplica.Counters.SnapshotsInstalled > installed || host.StartedReplica.View is null,
                 $"{host.Id} returns {count} of {outcome.Result.Deleted} deleted keys to a client that paused");
             context.World.Coverage.Hit("deleted values read after their compaction", host.StartedReplica.View?.CompactedRevision > deleted.Revision ? 1 : 0);
         }

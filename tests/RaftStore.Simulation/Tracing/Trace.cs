@@ -4,21 +4,12 @@ namespace RaftStore.Simulation.Tracing;
 
 /// <summary>Records a run as a hash of all events, and keeps the last trace lines for failure messages. Identical runs have the same hash in any
 /// process.</summary>
-public sealed class Trace
+public sealed class Trace(EventHeap events, Action<string>? listener)
 {
     private const int MaxLines = 120;
 
-    private readonly EventHeap _events;
     private readonly Queue<string> _lines = new();
-    private readonly Action<string>? _listener;
     private ulong _hash = 14695981039346656037UL;
-
-    /// <summary>Creates an empty trace; <paramref name="listener"/> receives each line of the trace as it happens.</summary>
-    public Trace(EventHeap events, Action<string>? listener)
-    {
-        _events = events;
-        _listener = listener;
-    }
 
     /// <summary>The hash of everything recorded so far, as 16 hexadecimal digits.</summary>
     public string Hash => _hash.ToString("x16");
@@ -32,7 +23,7 @@ public sealed class Trace
         // FNV-1a, eight bytes at a time.
         unchecked
         {
-            _hash = (_hash ^ (ulong)_events.NowUs) * 1099511628211UL;
+            _hash = (_hash ^ (ulong)events.NowUs) * 1099511628211UL;
             _hash = (_hash ^ (ulong)fact) * 1099511628211UL;
         }
     }
@@ -45,8 +36,8 @@ public sealed class Trace
             Note(letter);
         }
 
-        string timed = $"{_events.NowUs / 1000.0,10:F3} ms  {line}";
-        _listener?.Invoke(timed);
+        string timed = $"{events.NowUs / 1000.0,10:F3} ms  {line}";
+        listener?.Invoke(timed);
         _lines.Enqueue(timed);
         if (_lines.Count > MaxLines)
         {

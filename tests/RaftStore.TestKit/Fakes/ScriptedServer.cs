@@ -28,6 +28,12 @@ public sealed class ScriptedServer : IDisposable
     {
     }
 
+    /// <summary>Gives every request the same reply.</summary>
+    public ScriptedServer(Reply reply)
+        : this(_ => reply)
+    {
+    }
+
     public Uri Endpoint { get; }
 
     /// <summary>If set, the response to <c>GET /v1/cluster</c>: the script is not asked, and the request is not recorded.</summary>

@@ -63,6 +63,13 @@ public sealed class NodeClient : IDisposable
         return await SendAsync(request, ReadRead);
     }
 
+    /// <summary>Sends a request that must get status 200.</summary>
+    public async Task ExpectOkAsync(HttpMethod method, string path, string? json = null)
+    {
+        (int status, string body) = await SendJsonAsync(method, path, json);
+        Assert.True(status == 200, $"{method} {path}: {status} {body}");
+    }
+
     /// <summary>Sends JSON, or nothing; status 0 if there was no response.</summary>
     public async Task<(int Status, string Body)> SendJsonAsync(HttpMethod method, string path, string? json)
     {
@@ -113,10 +120,10 @@ public sealed class NodeClient : IDisposable
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(body);
         if (response.IsSuccessStatusCode)
         {
-            return new NodeResponse(Outcome.Done, status, json.GetProperty("revision").GetInt64(), 0, null, body);
+            return new NodeResponse(Outcome.Done, status, json.Number("revision"), 0, null, body);
         }
 
-        string? outcome = json.GetProperty("outcome").GetString();
+        string? outcome = json.Text("outcome");
         Assert.True(outcome is "not-applied" or "unknown", $"status {status} with outcome {outcome}: {body}");
         return new NodeResponse(outcome == "unknown" ? Outcome.Unknown : Outcome.NotApplied, status, -1, 0, null, body);
     }
@@ -129,7 +136,7 @@ public sealed class NodeClient : IDisposable
             return new NodeResponse(Outcome.NotApplied, status, -1, 0, null, body);
         }
 
-        long revision = long.Parse(response.Headers.GetValues("RaftStore-Revision").Single());
+        long revision = long.Parse(response.Header("RaftStore-Revision"));
         return response.StatusCode == HttpStatusCode.NotFound
             ? new NodeResponse(Outcome.Done, status, revision, 0, null, body)
             : new NodeResponse(Outcome.Done, status, revision, long.Parse(response.Headers.ETag!.Tag.Trim('"')), body, body);

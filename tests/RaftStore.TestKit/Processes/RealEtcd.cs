@@ -5,7 +5,7 @@ namespace RaftStore.TestKit.Processes;
 /// <summary>An etcd of its own, with its data in a temporary directory.</summary>
 public sealed class RealEtcd : IDisposable
 {
-    private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("raftstore-etcd-");
+    private readonly TempDirectory _data = new();
     private readonly Process _process;
 
     private RealEtcd(string? dataPath)
@@ -47,6 +47,6 @@ public sealed class RealEtcd : IDisposable
         _process.Kill();
         _process.WaitForExit();
         _process.Dispose();
-        _data.Delete(recursive: true);
+        _data.Dispose();
     }
 }

@@ -152,8 +152,8 @@ public sealed class TestCluster : IDisposable
         {
             if (await node.Http.JsonAsync("/v1/cluster") is { } cluster)
             {
-                JsonElement member = cluster.GetProperty("members").EnumerateArray().LastOrDefault(member => member.GetProperty("name").GetString() == name);
-                return member.ValueKind == JsonValueKind.Object ? member.GetProperty("role").GetString() : null;
+                JsonElement member = cluster.Items("members").LastOrDefault(member => member.Text("name") == name);
+                return member.ValueKind == JsonValueKind.Object ? member.Text("role") : null;
             }
         }
 
@@ -183,10 +183,10 @@ public sealed class TestCluster : IDisposable
             long highest = -1;
             foreach (TestNode node in Nodes.Where(node => node.IsRunning && node != otherThan))
             {
-                if (await node.Http.JsonAsync("/v1/status") is { } status && status.GetProperty("role").GetString() == "leader"
-                    && status.GetProperty("term").GetInt64() > highest)
+                if (await node.Http.JsonAsync("/v1/status") is { } status && status.Text("role") == "leader"
+                    && status.Number("term") > highest)
                 {
-                    highest = status.GetProperty("term").GetInt64();
+                    highest = status.Number("term");
                     leader = node;
                 }
             }
@@ -201,6 +201,9 @@ public sealed class TestCluster : IDisposable
         TestNode leader = await LeaderAsync();
         return [.. Nodes.Where(node => node != leader)];
     }
+
+    /// <summary>Waits for a leader, and returns the first of the other nodes.</summary>
+    public async Task<TestNode> FollowerAsync() => (await FollowersAsync())[0];
 
     /// <summary>The highest term that any node knows.</summary>
     public async Task<long> TermAsync()

@@ -38,6 +38,8 @@ public sealed class TestNode : IDisposable
 
     public string ClientAddress => $"{Scheme}://127.0.0.1:{ClientPort}";
 
+    public Uri ClientUrl => new(ClientAddress);
+
     public string PeerAddress => $"127.0.0.1:{PeerPort}";
 
     public bool IsRunning => _server is { HasExited: false };

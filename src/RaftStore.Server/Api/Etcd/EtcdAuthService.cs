@@ -22,21 +22,18 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) => ChangeAsync(call, rules =>
         rules.FindUser(AuthRole.Root) is not { } root ? throw EtcdErrors.Precondition("root user does not exist")
         : !root.Roles.Contains(AuthRole.Root) ? throw EtcdErrors.Precondition("root user does not have root role")
-        : new AuthChange(rules.Revision, IsEnabled: true));
+        : new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: true), null));
 
     /// <summary>Disables authentication.</summary>
     public Task<HeaderResponse> DisableAsync(EtcdCall call, EmptyRequest request) =>
-        ChangeAsync(call, rules => new AuthChange(rules.Revision, IsEnabled: false));
+        ChangeAsync(call, rules => new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: false), null));
 
     /// <summary>Checks a user's password and issues a token.</summary>
     public async Task<AuthenticateResponse> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
         // Check the request's size again now that it is decompressed, because the request stays in memory while it waits for password hashing.
-        if (await MessageMemoryLimiter.CheckPublicAsync((request.Name?.Length ?? 0) + (request.Password?.Length ?? 0)) is { } tooLong)
-        {
-            throw EtcdErrors.Of(tooLong);
-        }
-
+        Problem? tooLong = await MessageMemoryLimiter.CheckPublicAsync((request.Name?.Length ?? 0) + (request.Password?.Length ?? 0));
+        EtcdErrors.ThrowIfAny(tooLong);
         if (!auth.IsEnabled)
         {
             throw EtcdErrors.AuthNotEnabled();
@@ -53,7 +50,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
         string name = CheckName(request.Name, "user name is empty");
         string hash = request.Options?.NoPassword == true ? "" : await HashAsync(request.Password, request.HashedPassword);
         return await ChangeAsync(call, rules => rules.FindUser(name) is null
-            ? AuthService.ChangeUser(rules, name, hash, roles: []).Change! : throw EtcdErrors.Precondition("user name already exists"));
+            ? AuthService.ChangeUser(rules, name, hash, roles: []) : throw EtcdErrors.Precondition("user name already exists"));
     }
 
     /// <summary>Changes a user's password. As in etcd, a user who was created without a password cannot be given a password.</summary>
@@ -81,14 +78,14 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     /// <summary>Deletes a user.</summary>
     public Task<HeaderResponse> DeleteUserAsync(EtcdCall call, AuthNameRequest request) => ChangeAsync(call, rules =>
         rules.IsEnabled && request.Name == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
-        : Change(rules) with { Removals = [FindUser(rules, request.Name)] });
+        : AuthChangeResult.Remove(rules, FindUser(rules, request.Name)));
 
     /// <summary>Grants a role to a user.</summary>
     public Task<HeaderResponse> GrantRoleAsync(EtcdCall call, UserGrantRoleRequest request) => ChangeAsync(call, rules =>
     {
         AuthAccount user = FindUser(rules, request.User);
         string role = request.Role == AuthRole.Root ? AuthRole.Root : FindRole(rules, request.Role).Name;
-        return Change(rules) with { Puts = [user with { Roles = [.. user.Roles.Where(name => name != role), role] }] };
+        return AuthChangeResult.Put(rules, user with { Roles = [.. user.Roles.Where(name => name != role), role] });
     });
 
     /// <summary>Revokes a user's role.</summary>
@@ -101,7 +98,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
 
         AuthAccount user = FindUser(rules, request.Name);
         return user.Roles.Contains(request.Role)
-            ? Change(rules) with { Puts = [user with { Roles = [.. user.Roles.Where(name => name != request.Role)] }] }
+            ? AuthChangeResult.Put(rules, user with { Roles = [.. user.Roles.Where(name => name != request.Role)] })
             : throw EtcdErrors.Precondition("role is not granted to the user");
     });
 
@@ -110,7 +107,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     {
         string name = CheckName(request.Name, "role name is empty");
         return ChangeAsync(call, rules => rules.FindRole(name) is null
-            ? Change(rules) with { Puts = [new AuthRole(name, [], AdminPermissions.None)] } : throw EtcdErrors.Precondition("role name already exists"));
+            ? AuthChangeResult.Put(rules, new AuthRole(name, [], AdminPermissions.None)) : throw EtcdErrors.Precondition("role name already exists"));
     }
 
     /// <summary>Returns a role's permissions. Users may always read the roles that they have.</summary>
@@ -136,7 +133,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     /// <summary>Deletes a role, and revokes it from all users and tokens.</summary>
     public Task<HeaderResponse> DeleteRoleAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, rules =>
         rules.IsEnabled && request.Role == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
-        : AuthService.RemoveRole(rules, FindRole(rules, request.Role)).Change!);
+        : AuthService.RemoveRole(rules, FindRole(rules, request.Role)));
 
     /// <summary>Grants a role a permission for a range. If the role already has a permission for the same range, the new permission replaces it.</summary>
     public Task<HeaderResponse> GrantPermissionAsync(EtcdCall call, RoleGrantPermissionRequest request)
@@ -156,7 +153,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
             AuthRole role = FindRole(rules, request.Name);
             IEnumerable<KeyPermission> others = role.Permissions.Where(permission => !permission.Keys.IsSameAs(keys));
             role = role with { Permissions = [.. others, granted] };
-            return role.EncodedBytes <= AuthRecord.MaxBytes ? Change(rules) with { Puts = [role] }
+            return role.EncodedBytes <= AuthRecord.MaxBytes ? AuthChangeResult.Put(rules, role)
                 : throw EtcdErrors.Invalid($"the permissions of a role may take {AuthRecord.MaxBytes} bytes; give the user a second role");
         });
     }
@@ -168,10 +165,8 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
         KeyPermission[] rest = [.. role.Permissions.Where(permission => ToMessage(permission) is var granted
             && !(granted.Key.Span.SequenceEqual(request.Key.Span) && granted.RangeEnd.Span.SequenceEqual(request.RangeEnd.Span)))];
         return rest.Length < role.Permissions.Count
-            ? Change(rules) with { Puts = [role with { Permissions = rest }] } : throw EtcdErrors.Precondition("permission is not granted to the role");
+            ? AuthChangeResult.Put(rules, role with { Permissions = rest }) : throw EtcdErrors.Precondition("permission is not granted to the role");
     });
-
-    private static AuthChange Change(AuthView rules) => new(rules.Revision, rules.IsEnabled);
 
     private static string CheckName(string? name, string empty) => string.IsNullOrEmpty(name) ? throw EtcdErrors.Invalid(empty)
         : AuthRecord.IsName(name) ? name : throw EtcdErrors.Invalid($"a name has at most {AuthRecord.MaxNameLength} characters");
@@ -199,7 +194,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
         return rules ?? throw EtcdErrors.Of(refused!);
     }
 
-    private async Task<HeaderResponse> ChangeAsync(EtcdCall call, Func<AuthView, AuthChange> decide) =>
-        await auth.ChangeAsync(call.Service, rules => new AuthChangeResult(decide(rules), null)) is { } refused
+    private async Task<HeaderResponse> ChangeAsync(EtcdCall call, Func<AuthView, AuthChangeResult> decide) =>
+        await auth.ChangeAsync(call.Service, decide) is { } refused
             ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = node.Header() };
 }

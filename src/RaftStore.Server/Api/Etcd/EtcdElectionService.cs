@@ -87,11 +87,7 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
     private async Task<LeaderResponse> ReadLeaderAsync(EtcdCall call, ReadOnlyMemory<byte> name)
     {
         using ReadOutcome read = await store.ScanAsync(call.Service, default);
-        if (read.Problem is { } refused)
-        {
-            throw EtcdErrors.Of(refused);
-        }
-
+        EtcdErrors.ThrowIfAny(read.Problem);
         KvView view = read.View!;
         view.Demand(LockClaim.RangeOf(name.Span));
         LeaderResponse response = new() { Header = node.HeaderAt(view.Revision) };

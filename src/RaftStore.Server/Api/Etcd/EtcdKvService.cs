@@ -87,9 +87,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         LeaseBinding lease = CheckPut(request);
         ChangeOutcome outcome = await store.WriteAsync(
             call.Service, ToCommand(request, lease), request.PrevKv ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop);
-        return outcome.Problem is { } refused
-            ? throw EtcdErrors.Of(refused)
-            : new PutResponse { Header = node.HeaderAt(outcome.Result.Revision), PrevKv = outcome.Result.Previous.ToMessage() };
+        EtcdErrors.ThrowIfAny(outcome.Problem);
+        return new PutResponse { Header = node.HeaderAt(outcome.Result.Revision), PrevKv = outcome.Result.Previous.ToMessage() };
     }
 
     /// <summary>Deletes a range.</summary>
@@ -119,7 +118,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     {
         long revision = request.Revision >= 0 ? request.Revision : throw EtcdErrors.Compacted();
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new CompactCommand(revision));
-        return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new CompactionResponse { Header = node.HeaderAt(outcome.Result.Revision) };
+        EtcdErrors.ThrowIfAny(outcome.Problem);
+        return new CompactionResponse { Header = node.HeaderAt(outcome.Result.Revision) };
     }
 
     /// <summary>The command for a put that has passed <see cref="CheckPut"/>.</summary>
@@ -166,7 +166,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     public static async ValueTask<T> RespondAsync<T>(EtcdCall call, ChangeOutcome outcome, bool hasWritten, Func<ValueTask<T>> make)
         where T : class
     {
-        T? response = outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : null;
+        EtcdErrors.ThrowIfAny(outcome.Problem);
+        T? response = null;
         try
         {
             return response = await make();

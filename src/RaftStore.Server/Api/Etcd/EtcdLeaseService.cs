@@ -33,16 +33,16 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
         long ttl = Math.Max(request.Ttl, MinTtl);
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new GrantLeaseCommand(request.Id, ttl * 1000));
-        return outcome.Problem is { } refused
-            ? throw EtcdErrors.Of(refused)
-            : new LeaseGrantResponse { Header = node.HeaderAt(outcome.Result.Revision), Id = outcome.Result.Lease!.Value.Id, Ttl = ttl };
+        EtcdErrors.ThrowIfAny(outcome.Problem);
+        return new LeaseGrantResponse { Header = node.HeaderAt(outcome.Result.Revision), Id = outcome.Result.Lease!.Value.Id, Ttl = ttl };
     }
 
     /// <summary>Revokes a lease and deletes its keys.</summary>
     public async Task<LeaseRevokeResponse> RevokeAsync(EtcdCall call, LeaseRevokeRequest request)
     {
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new RevokeLeaseCommand(request.Id));
-        return outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : new LeaseRevokeResponse { Header = node.HeaderAt(outcome.Result.Revision) };
+        EtcdErrors.ThrowIfAny(outcome.Problem);
+        return new LeaseRevokeResponse { Header = node.HeaderAt(outcome.Result.Revision) };
     }
 
     /// <summary>Renews leases until the client ends the stream. Responses are in the order of the requests.</summary>
@@ -175,6 +175,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     private async Task<KvView> ReadAsync(EtcdCall call, ReadConstraints constraints = default)
     {
         ReadOutcome read = await store.ReadAsync(call.Service, constraints);
-        return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!;
+        EtcdErrors.ThrowIfAny(read.Problem);
+        return read.View!;
     }
 }

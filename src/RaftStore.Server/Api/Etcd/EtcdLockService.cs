@@ -37,11 +37,7 @@ internal sealed class EtcdLockService(NodeService node, KvService store, LockSer
         if (lease == 0)
         {
             ChangeOutcome granted = await store.WriteAsync(call.Service, new GrantLeaseCommand(0, LeaseTtlMs));
-            if (granted.Problem is { } refused)
-            {
-                throw EtcdErrors.Of(refused);
-            }
-
+            EtcdErrors.ThrowIfAny(granted.Problem);
             lease = granted.Result.Lease!.Value.Id;
         }
 

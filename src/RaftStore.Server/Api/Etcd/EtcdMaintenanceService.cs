@@ -81,8 +81,9 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         }
 
         KvSettingChange change = new(KvSetting.Find("readOnly")!, isSet ? 1 : 0);
-        return (await store.ChangeSettingsAsync(call.Service with { Permission = RequiredPermission.Settings }, [change])).Problem is { } refused
-            ? throw EtcdErrors.Of(refused) : ToResponse([request.Alarm]);
+        ReadOutcome outcome = await store.ChangeSettingsAsync(call.Service with { Permission = RequiredPermission.Settings }, [change]);
+        EtcdErrors.ThrowIfAny(outcome.Problem);
+        return ToResponse([request.Alarm]);
 
         AlarmResponse ToResponse(IEnumerable<AlarmType> alarms)
             => new() { Header = node.Header(), Alarms = [.. alarms.Select(alarm => new AlarmMember { MemberId = Self, Alarm = alarm })] };
@@ -100,11 +101,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     {
         long? revision = request.Revision <= 0 ? null : request.Revision;
         using ReadOutcome read = await store.ReadAsync(call.Service, new ReadConstraints(IsStale: true, Revision: revision) { ReadsKeys = true });
-        if (read.Problem is { } refused)
-        {
-            throw EtcdErrors.Of(refused);
-        }
-
+        EtcdErrors.ThrowIfAny(read.Problem);
         KvView view = read.View!;
         XxHash32 hash = new();
         byte[] numbers = new byte[2 * sizeof(long)];
@@ -140,8 +137,9 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
             throw EtcdErrors.BadTransferee();
         }
 
-        return (await members.TransferAsync(call.Service, target)).Problem is { } refused
-            ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = node.Header() };
+        MemberChangeOutcome outcome = await members.TransferAsync(call.Service, target);
+        EtcdErrors.ThrowIfAny(outcome.Problem);
+        return new HeaderResponse { Header = node.Header() };
     }
 
     /// <summary>Responds to <c>grpc.health.v1.Health</c>.</summary>
@@ -153,7 +151,8 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     private async Task<bool> IsReadOnlyAsync(EtcdCall call)
     {
         ReadOutcome read = await store.ReadAsync(call.Service, default);
-        return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!.Limits.IsReadOnly;
+        EtcdErrors.ThrowIfAny(read.Problem);
+        return read.View!.Limits.IsReadOnly;
     }
 
     /// <summary>The store's size, in a form that is safe to show to any caller. With authentication enabled, the size is rounded up to whole MiB to hide the

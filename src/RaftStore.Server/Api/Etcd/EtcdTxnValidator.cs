@@ -7,9 +7,6 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>Applies etcd 3.5.30's validation of transactions, which is stricter than our state machine's.</summary>
 internal static class EtcdTxnValidator
 {
-    private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder =
-        Comparer<ReadOnlyMemory<byte>>.Create((left, right) => left.Span.SequenceCompareTo(right.Span));
-
     /// <summary>Checks a transaction.</summary>
     /// <returns>The number of comparisons and operations in the transaction, including nested ones.</returns>
     /// <exception cref="Grpc.Core.RpcException">There are too many comparisons or operations, one is malformed, or two operations conflict.</exception>
@@ -74,7 +71,7 @@ internal static class EtcdTxnValidator
     private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KeyRange> Deletes) CheckConflicts(List<RequestOp>? branch)
     {
         branch ??= [];
-        SortedSet<ReadOnlyMemory<byte>> puts = new(KeyOrder);
+        SortedSet<ReadOnlyMemory<byte>> puts = new(KeyOrder.Instance);
         List<KeyRange> deletes = [];
         AddPuts(branch.Where(operation => operation.RequestPut is not null).Select(operation => operation.RequestPut!.Key));
         foreach (TxnRequest nested in branch.Select(operation => operation.RequestTxn).OfType<TxnRequest>().Reverse())
@@ -97,7 +94,7 @@ internal static class EtcdTxnValidator
         }
 
         void AddDeletes(IEnumerable<KeyRange> ranges) => deletes.AddRange(ranges.Select(range =>
-            KeyOrder.Compare(range.Start, puts.Max) <= 0 && range.Contains(puts.GetViewBetween(range.Start, puts.Max).Min.Span)
+            KeyOrder.Instance.Compare(range.Start, puts.Max) <= 0 && range.Contains(puts.GetViewBetween(range.Start, puts.Max).Min.Span)
                 ? throw EtcdErrors.DuplicateKey() : range));
     }
 }

@@ -49,12 +49,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// cannot exhaust the memory budget.</param>
     public void LimitRequest(HttpContext context, bool isPublic = false)
     {
-        if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } server)
-        {
-            // gRPC enforces its own size limit on each message.
-            server.MaxRequestBodySize = null;
-        }
-
+        // gRPC enforces its own size limit on each message.
+        BodyReader.RemoveKestrelLimit(context);
         CancellationTokenSource? deadline = isPublic ? new(PublicTimeout, time) : null;
         MeteredRequestBody request = new(budget.Requests, context, context.Request.BodyReader, deadline);
         context.Features.Set<IRequestBodyPipeFeature>(request);

@@ -146,7 +146,7 @@ internal sealed class ClusterEndpoints(
             Name = settings.Name,
             ClusterId = host.Cluster.ToString(),
             Phase = PhaseName(status),
-            Role = status.Configuration.IsLearner(status.Id) ? "learner" : RoleName(status.Role),
+            Role = status.Configuration.IsLearner(status.Id) ? "learner" : JsonNamingPolicy.KebabCaseLower.ConvertName(status.Role.ToString()),
             Term = status.Term,
             Leader = status.Leader.IsNone ? null : status.Configuration.Find(status.Leader)?.Name,
             CommitIndex = status.CommitIndex,
@@ -204,16 +204,6 @@ internal sealed class ClusterEndpoints(
         { Divergence: not null } => "quarantined",
         { Loading: not null } => "loading",
         _ => "running",
-    };
-
-    /// <summary>The role's name in status and metrics.</summary>
-    public static string RoleName(RaftRole role) => role switch
-    {
-        RaftRole.Follower => "follower",
-        RaftRole.PreCandidate => "pre-candidate",
-        RaftRole.Candidate => "candidate",
-        RaftRole.Leader => "leader",
-        _ => throw new ArgumentOutOfRangeException(nameof(role), role, "Not a role."),
     };
 
     /// <summary>The name of a repair stage in status and repair responses.</summary>

@@ -72,7 +72,7 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
 
         foreach (string peer in change.To.Concat(change.From).Concat(change.Reset))
         {
-            Member? member = members.Members.FirstOrDefault(known => string.Equals(known.Name, peer, StringComparison.Ordinal));
+            Member? member = members.Members.FirstOrDefault(known => known.Name == peer);
             if (member is null || member.Id == host.Id)
             {
                 string names = string.Join(", ", members.Members.Where(known => known.Id != host.Id).Select(known => known.Name));

@@ -97,7 +97,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
     }
 
     private string? CheckState() => !node.IsStarted ? node.PhaseDetail : node.Status.Loading is { } loading
-        ? FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB")
+        ? $"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB"
         : node.ReadReplicaProblem?.Detail;
 
     // A read needs only heartbeats, so it succeeds even if no entry reaches a majority.

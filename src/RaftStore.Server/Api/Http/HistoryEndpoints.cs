@@ -38,8 +38,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         return ReadAsync(context, request, KeyQuery.Log.Check(target), async read =>
         {
             ChangeLogQuery query = new(
-                RangeOf(target), Since.Of(target), Until.Of(target), (int?)Limit.Of(target) ?? DefaultRevisions, (int?)Changes.Of(target) ?? DefaultChanges,
-            MinDeletes.Of(target) ?? 0);
+                KeyQuery.RangeOf(target), Since.Of(target), Until.Of(target), (int?)Limit.Of(target) ?? DefaultRevisions,
+                (int?)Changes.Of(target) ?? DefaultChanges, MinDeletes.Of(target) ?? 0);
             return Respond(context, await history.ListAsync(request.Call, read, query), read.View!.Revision);
         });
     }
@@ -52,7 +52,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         Problem? malformed = KeyQuery.Diff.Check(target) ?? Require(target, From) ?? ParseCursor(Cursor.Of(target), out cursor);
         return ReadAsync(context, request, malformed, async read =>
         {
-            DiffQuery query = new(RangeOf(target), From.Of(target)!, To.Of(target), (int?)Limit.Of(target) ?? MaxLimit, KeysOnly.IsSet(target), cursor);
+            DiffQuery query = new(
+                KeyQuery.RangeOf(target), From.Of(target)!, To.Of(target), (int?)Limit.Of(target) ?? MaxLimit, KeysOnly.IsSet(target), cursor);
             (DiffPage? page, long from, long to, Problem? problem) = await history.DiffAsync(request.Call, read, query);
             problem ??= await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page!.LongestBytes));
             if (problem is null)
@@ -90,16 +91,14 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         return Respond(context, await history.RevertAsync(request.Call, Prefix.Of(request.Target), to, body.UnchangedSince));
     }
 
-    private static Kv.KeyRange RangeOf(RequestTarget target) => Key.Of(target) is { } key ? Kv.KeyRange.Only(key) : KeyQuery.RangeOf(target);
-
     private static Problem? Require(RequestTarget target, Parameter parameter) =>
         parameter.IsIn(target) ? null : Parameter.Invalid($"'{parameter.Name}' is missing. {parameter.Description}");
 
     /// <summary>Parses <c>REVISION.OFFSET</c>.</summary>
     private static Problem? ParseCursor(string? text, out DiffCursor? cursor)
     {
-        cursor = text?.Split('.') is [var left, var right] && long.TryParse(left, NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
-            && long.TryParse(right, NumberStyles.None, CultureInfo.InvariantCulture, out long offset) ? new DiffCursor(revision, offset) : null;
+        cursor = text?.Split('.') is [var left, var right] && Digits.TryParse(left, out long revision)
+            && Digits.TryParse(right, out long offset) ? new DiffCursor(revision, offset) : null;
         return text is null || cursor is not null ? null : new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it.");
     }
 

@@ -2,6 +2,7 @@ using System.Buffers.Text;
 using System.Runtime.InteropServices;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Server.Middleware;
 
@@ -59,15 +60,7 @@ internal static class JsonBody
     /// <returns>Always null (no error), so that a handler can end by returning this method's result.</returns>
     public static Problem? WriteJson<T>(this CommonHeaders common, HttpResponse response, T body, long? revision = null)
     {
-        if (revision is { } known)
-        {
-            common.Apply(response, known);
-        }
-        else
-        {
-            common.Apply(response);
-        }
-
+        common.Apply(response, revision);
         FixedLengthBody.Write(response, MediaTypes.Json, Format(body));
         return null;
     }
@@ -89,6 +82,10 @@ internal static class JsonBody
         bytes = bytes[..length];
         return isValid;
     }
+
+    /// <summary>The values of a pair of fields such as <c>key</c> and <c>key64</c>: text if the bytes are UTF-8, otherwise base64url.</summary>
+    public static (string? Text, string? Base64) TextOrBase64(ReadOnlySpan<byte> bytes) =>
+        Utf8.IsValid(bytes) ? (Encoding.UTF8.GetString(bytes), null) : (null, Base64Url.EncodeToString(bytes));
 
     private static JsonTypeInfo<T> TypeInfo<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 

@@ -30,9 +30,22 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
 
     private static readonly Parameter[] Known = [.. Put.Rows.Union(List.Rows).Union(Watch.Rows).Union(Log.Rows).Union(Diff.Rows)];
 
-    /// <summary>The range in a checked query without a key.</summary>
-    public static KeyRange RangeOf(RequestTarget target) => Prefix.Of(target) is { Length: > 0 } prefix
-        ? KeyRange.Prefix(prefix) : new KeyRange(Start.Of(target) ?? [], End.Of(target) is { } end ? (ReadOnlyMemory<byte>?)end : null);
+    /// <summary>The keys that a query selects: one key, a prefix, or a range. Without any of these, all keys.</summary>
+    public static KeyRange RangeOf(RequestTarget target)
+    {
+        if (Key.Of(target) is { } key)
+        {
+            return KeyRange.Only(key);
+        }
+
+        if (Prefix.Of(target) is { } prefix)
+        {
+            return KeyRange.Prefix(prefix);
+        }
+
+        byte[] start = Start.Of(target) ?? [];
+        return End.Of(target) is { } end ? KeyRange.Between(start, end) : KeyRange.From(start);
+    }
 
     /// <summary>The freshness and the revision that a checked query asks for.</summary>
     public static ReadConstraints ConstraintsOf(RequestTarget target) =>

@@ -108,10 +108,8 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
             return range with { End = LastKey };
         }
 
-        // The next key in byte order is the same key with a zero byte appended.
-        byte[] next = new byte[LastKey.Length + 1];
-        LastKey.Span.CopyTo(next);
-        return range with { Start = next };
+        // The range of one key ends at the next key in byte order.
+        return range with { Start = KeyRange.Only(LastKey).End!.Value };
     }
 
     private static ReadOnlySpan<byte> Shorten(ReadOnlySpan<byte> key)

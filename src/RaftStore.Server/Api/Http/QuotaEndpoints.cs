@@ -1,5 +1,3 @@
-using System.Buffers.Text;
-using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Server.Middleware;
@@ -66,9 +64,8 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
 
     private static PrefixQuotaInfo Describe(PrefixQuota quota)
     {
-        PrefixQuotaInfo info = new(quota.UsedBytes, quota.UsedKeys, LimitOf(quota.MaxBytes), LimitOf(quota.MaxKeys));
-        ReadOnlySpan<byte> prefix = quota.Prefix.Span;
-        return Utf8.IsValid(prefix) ? info with { Prefix = Encoding.UTF8.GetString(prefix) } : info with { Prefix64 = Base64Url.EncodeToString(prefix) };
+        (string? text, string? base64) = JsonBody.TextOrBase64(quota.Prefix.Span);
+        return new(quota.UsedBytes, quota.UsedKeys, LimitOf(quota.MaxBytes), LimitOf(quota.MaxKeys)) { Prefix = text, Prefix64 = base64 };
 
         static long? LimitOf(long limit) => limit == KvLimits.None ? null : limit;
     }
@@ -79,7 +76,7 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
         byte[]? given = Parameters.Prefix.Of(request.Target);
         prefix = given ?? [];
         return malformed ?? (given is { Length: <= PrefixQuota.MaxPrefixBytes } ? null
-            : new Problem(ProblemType.InvalidParameter, $"Give 'prefix' or 'prefix64', with at most {PrefixQuota.MaxPrefixBytes} bytes."));
+            : Parameter.Invalid($"Give 'prefix' or 'prefix64', with at most {PrefixQuota.MaxPrefixBytes} bytes."));
     }
 
     private async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request, SetQuotaCommand command)

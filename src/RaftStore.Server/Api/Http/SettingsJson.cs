@@ -64,9 +64,9 @@ internal static class SettingsJson
 
     private static string RangeOf(KvSetting setting) => setting.Unit switch
     {
-        KvSettingUnit.Bytes => string.Create(CultureInfo.InvariantCulture, $"a number of bytes from {setting.Min} to {setting.Max}"),
-        KvSettingUnit.Percent => string.Create(CultureInfo.InvariantCulture, $"a whole number from {setting.Min} to {setting.Max}, in percent"),
-        KvSettingUnit.Count => string.Create(CultureInfo.InvariantCulture, $"a whole number from {setting.Min} to {setting.Max}"),
+        KvSettingUnit.Bytes => $"a number of bytes from {setting.Min} to {setting.Max}",
+        KvSettingUnit.Percent => $"a whole number from {setting.Min} to {setting.Max}, in percent",
+        KvSettingUnit.Count => $"a whole number from {setting.Min} to {setting.Max}",
         KvSettingUnit.Milliseconds => $"a duration from \"{ApiDuration.Format(setting.Min)}\" to "
             + $"\"{ApiDuration.Format(setting.Max)}\", such as \"500ms\", \"10s\", \"5m\" or \"1h\"",
         _ => throw new ArgumentOutOfRangeException(nameof(setting), setting.Unit, "Not a unit."),

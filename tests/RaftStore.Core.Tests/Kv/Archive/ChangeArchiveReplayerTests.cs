@@ -40,7 +40,7 @@ public sealed class ChangeArchiveReplayerTests
     public void Replay_ChangeOfADeletedAccount_KeepsItsTimeAndAuthor()
     {
         byte[] backup = SnapshotBytes.Write(_store.Current);
-        Array.ForEach([Put("old"), CommandGenerators.EnableAuth, CommandGenerators.Encode(new SetClockCommand(TimeMs: 5000))], one => Apply(one));
+        Array.ForEach([Put("old"), CommandGenerators.EnableAuth, new SetClockCommand(TimeMs: 5000).ToBytes()], one => Apply(one));
         Apply(Guards.As(3, Put("a")).ToArray(), elapsedMs: 7);
         Apply(CommandGenerators.RemoveUser(_store.Current, "user3"));
 
@@ -119,11 +119,11 @@ public sealed class ChangeArchiveReplayerTests
     public void Replay_LeasesAndLocks_KeepsOnlyLeasesWithKeysAndRestartsThem()
     {
         Array.ForEach([Grant(1, 5000), Grant(2, 5000), Put("old", LeaseBinding.Of(1))], command => Apply(command));
-        Apply(new AcquireLockCommand(Bytes.Of("lock"), "owner", TtlMs: 9000, Waits: false).Encode().ToArray(), elapsedMs: 4000);
+        Apply(new AcquireLockCommand(Bytes.Of("lock"), "owner", TtlMs: 9000, Waits: false).ToBytes(), elapsedMs: 4000);
         (byte[] backup, long revision) = (SnapshotBytes.Write(_store.Current), _store.Current.Revision);
         LockClaim holder = _store.Current.Locks.Holder("lock"u8)!;
         Array.ForEach([Grant(3, 7000), Put("new", LeaseBinding.Of(3)), Grant(4, 8000), Put("revoked", LeaseBinding.Of(4))], command => Apply(command));
-        Apply(new RevokeLeaseCommand(4).Encode().ToArray());
+        Apply(new RevokeLeaseCommand(4).ToBytes());
 
         KvView restored = Restore(backup, [Archive(revision)], _store.Current.Revision - 1);
 
@@ -164,11 +164,11 @@ public sealed class ChangeArchiveReplayerTests
     {
         byte[] backup = StartClockAndBackUp();
         Array.ForEach([Put("a"), Put("b")], one => Apply(one));
-        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        _store = SnapshotBytes.Reload(_store);
         Assert.Null(Replay(backup, [Archive(1)], ReplayTarget.AtRevision(2)).Replayer.TablesInDoubt);
 
         Array.ForEach([QuotaTests.Set("q", 1), Put("c")], one => Apply(one));
-        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        _store = SnapshotBytes.Reload(_store);
         Assert.Equal((1, 4), Replay(backup, [Archive(1)], ReplayTarget.AtRevision(2)).Replayer.TablesInDoubt);
     }
 
@@ -178,7 +178,7 @@ public sealed class ChangeArchiveReplayerTests
     {
         byte[] backup = StartClockAndBackUp();
         Apply(Put("a"), elapsedMs: 10);
-        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs + 16_000, IdleMs: 0)));
+        Apply(new SetClockCommand(StartMs + 16_000, IdleMs: 0).ToBytes());
         Apply(QuotaTests.Set("q", 1), elapsedMs: 5);
         Apply(Put("b"), elapsedMs: 5);
 
@@ -195,9 +195,9 @@ public sealed class ChangeArchiveReplayerTests
     {
         byte[] backup = StartClockAndBackUp();
         Apply(Put("a"), elapsedMs: 10);
-        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs + 2000 + errorMs)), elapsedMs: 1990);
+        Apply(new SetClockCommand(StartMs + 2000 + errorMs).ToBytes(), elapsedMs: 1990);
         Apply(QuotaTests.Set("q", 1), elapsedMs: 1000);
-        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs + 4000)), elapsedMs: 1000);
+        Apply(new SetClockCommand(StartMs + 4000).ToBytes(), elapsedMs: 1000);
         Apply(Put("b"), elapsedMs: 1000);
 
         Assert.Empty(Restore(backup, [Archive(1)], lastTimeMs: 1000).Table<QuotasView>().All);
@@ -256,7 +256,7 @@ public sealed class ChangeArchiveReplayerTests
     public void Replay_ChangesOfAnotherHistory_AreRefused(string laterKey, string finding)
     {
         KvStore other = new();
-        new Step(new BumpRevisionCommand(2).Encode().ToArray()).ApplyTo(other);
+        new Step(new BumpRevisionCommand(2).ToBytes()).ApplyTo(other);
         Array.ForEach(["a", laterKey], key => Apply(Put(key)));
 
         FormatException refusal = Assert.Throws<FormatException>(() => Restore(SnapshotBytes.Write(other.Current), [Archive(2)]));
@@ -292,7 +292,7 @@ public sealed class ChangeArchiveReplayerTests
     [Trait("Category", "Fuzz")]
     public void Changes_AnyBytes_AreReplayedOrRefused()
     {
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             34,
             [Sample()],
             bytes =>
@@ -310,9 +310,7 @@ public sealed class ChangeArchiveReplayerTests
             inputs: 3_000,
 
             // Memory for a value or a record is allocated before it is read.
-            maxAllocatedBytes: 19 << 20).Run();
-
-        Assert.True(places.Count >= 6, string.Join('\n', places));
+            maxAllocatedBytes: 19 << 20).Run(minPaths: 6);
     }
 
     /// <summary>Archives the log in overlapping lists, although the log compacts, and takes the backup at the first restart.</summary>
@@ -391,15 +389,15 @@ public sealed class ChangeArchiveReplayerTests
         return new ChangeArchiveReader(() => blocks.TryDequeue(out byte[]? block) ? block : default);
     }
 
-    private static byte[] Put(string key, LeaseBinding lease = default) => new PutCommand(Bytes.Of(key), "v"u8, lease: lease).Encode().ToArray();
+    private static byte[] Put(string key, LeaseBinding lease = default) => new PutCommand(Bytes.Of(key), "v"u8, lease: lease).ToBytes();
 
-    private static byte[] Grant(long id, long ttlMs) => new GrantLeaseCommand(id, ttlMs).Encode().ToArray();
+    private static byte[] Grant(long id, long ttlMs) => new GrantLeaseCommand(id, ttlMs).ToBytes();
 
     private void Apply(byte[] command, long elapsedMs = 0) => Assert.Equal(KvStatus.Done, new Step(command, elapsedMs).ApplyTo(_store).Status);
 
     private byte[] StartClockAndBackUp()
     {
-        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs, IdleMs: 0)));
+        Apply(new SetClockCommand(StartMs, IdleMs: 0).ToBytes());
         return SnapshotBytes.Write(_store.Current);
     }
 

@@ -72,7 +72,7 @@ public sealed class AccessTests
             "delete a range and tell the values" => DeleteRangeCommand.Encode(KeyRange.Prefix("a/"u8.ToArray()), wantsPrevious: true),
             "delete more than the prefix" => DeleteRangeCommand.Encode(Bytes.Range("a/", "a1")),
             "compact" => CompactCommand.Encode(2),
-            "change settings" => SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyPercent")!, 1)]),
+            "change settings" => StoreWriting.Setting("historyPercent", 1),
             "change users" => new AuthChange(1, IsEnabled: false).Encode(),
             "lock" => new AcquireLockCommand(Bytes.Of("a"), "", 1000, Waits: false).Encode(),
             "lock outside the prefix" => new AcquireLockCommand(Bytes.Of("ab"), "", 1000, Waits: false).Encode(),
@@ -99,15 +99,15 @@ public sealed class AccessTests
         KvOperations deep = new();
         deep.Transact(new KvTransaction([], harmless, Reading("b/1")));
 
-        Assert.Equal(KvStatus.Done, As(Both, new KvTransaction([], harmless, new KvOperations()).Encode()).Status);
+        Assert.Equal(KvStatus.Done, As(Both, harmless.ToTransaction().Encode()).Status);
         Assert.Equal(KvStatus.Forbidden, As(Both, new KvTransaction([], harmless, Reading("b/1")).Encode()).Status);
-        Assert.Equal(KvStatus.Forbidden, As(Both, new KvTransaction([], deep, new KvOperations()).Encode()).Status);
+        Assert.Equal(KvStatus.Forbidden, As(Both, deep.ToTransaction().Encode()).Status);
         Assert.Equal(KvStatus.Forbidden,
             As(Both, new KvTransaction([Compare(KeyRange.Only("b/1"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
         Assert.Equal(KvStatus.Forbidden, As(Both, new KvTransaction([Compare(KeyRange.From("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
         Assert.Equal(KvStatus.Done, As(Both, new KvTransaction([Compare(KeyRange.Prefix("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
         Assert.Throws<AccessDeniedException>(() =>
-            _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(Both)).Read(new KvTransaction([], Reading("b/1"), new KvOperations())));
+            _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(Both)).Read(Reading("b/1").ToTransaction()));
     }
 
     [Fact]
@@ -194,7 +194,7 @@ public sealed class AccessTests
         As(Root, new LoginCommand(new LoginSession(7, Both, 0, 1000), 0).Encode());
         As(Root, new LoginCommand(new LoginSession(8, Both, 0, 5000), 1000).Encode());
 
-        KvStore loaded = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        KvStore loaded = SnapshotBytes.Reload(_store);
 
         Assert.Equal(_store.Current.Hash, loaded.Current.Hash);
         Assert.False(loaded.Current.Table<LoginsView>().TryFind(7, out _));
@@ -243,7 +243,7 @@ public sealed class AccessTests
 
         As(Root, PutCommand.Encode("b/2"u8, [], lease: LeaseBinding.Of(Leases)));
         KvOperations nested = new();
-        nested.Transact(new KvTransaction([], puts, new KvOperations()));
+        nested.Transact(puts.ToTransaction());
 
         _store.Begin(++_index, 0, Guards.As(Writer, new KvTransaction([], new KvOperations(), nested).Encode().Span).Span);
 

@@ -27,7 +27,7 @@ public sealed class LoginTests
         LogIn(Ada, Share);
 
         string hash = _store.Current.Hash;
-        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        _store = SnapshotBytes.Reload(_store);
 
         Assert.Equal((Share, hash), (Logins.Count, _store.Current.Hash));
     }
@@ -38,7 +38,7 @@ public sealed class LoginTests
     {
         LoginSession[] old = LogIn(Ada, Share);
         Array.ForEach([.. old, old[0]], login => Apply(LoginCommand.Extend(login with { ExpiresMs = TtlMs + (TtlMs / 8) })));
-        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        _store = SnapshotBytes.Reload(_store);
 
         LoginSession[] fresh = LogIn(Ada, 20);
 

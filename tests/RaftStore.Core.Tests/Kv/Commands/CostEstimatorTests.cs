@@ -86,9 +86,5 @@ public sealed class CostEstimatorTests : IDisposable
         return reader.EstimateCost(command);
     }
 
-    private void Apply(byte[] command)
-    {
-        _store.Apply(_store.Current.AppliedIndex + 1, 0, command);
-        _store.Publish();
-    }
+    private void Apply(byte[] command) => _store.ApplyNext(command);
 }

@@ -9,19 +9,19 @@ public sealed class KvCommandTests
 {
     private static readonly byte[][] Leases =
     [
-        new GrantLeaseCommand(0, 1000).Encode().ToArray(),
-        new RenewLeasesCommand([1, 2]).Encode().ToArray(),
-        new RevokeLeaseCommand(1).Encode().ToArray(),
-        new ExpireLeasesCommand(1).Encode().ToArray(),
-        new AcquireLockCommand(Bytes.Of("job"), "me", 1000, Waits: true).Encode().ToArray(),
+        new GrantLeaseCommand(0, 1000).ToBytes(),
+        new RenewLeasesCommand([1, 2]).ToBytes(),
+        new RevokeLeaseCommand(1).ToBytes(),
+        new ExpireLeasesCommand(1).ToBytes(),
+        new AcquireLockCommand(Bytes.Of("job"), "me", 1000, Waits: true).ToBytes(),
         new AcquireLockCommand(Bytes.Of("job"), "", 0, Waits: false) { Lease = 5, Value = [9], MustExist = true }.Encode().ToArray(),
-        new ReleaseLockCommand(Bytes.Of("job"), 7).Encode().ToArray(),
-        new ExpireLeasesCommand(1, Work: 16).Encode().ToArray(),
-        new ExpireLeasesCommand(1, CutoffMs: 2).Encode().ToArray(),
-        new CheckpointLeasesCommand([(1, 2), (3, -1)]).Encode().ToArray(),
-        new IncrementCommand(Bytes.Of("k"), Amount: -2, InitialTtlMs: 1000).Encode().ToArray(),
+        new ReleaseLockCommand(Bytes.Of("job"), 7).ToBytes(),
+        new ExpireLeasesCommand(1, Work: 16).ToBytes(),
+        new ExpireLeasesCommand(1, CutoffMs: 2).ToBytes(),
+        new CheckpointLeasesCommand([(1, 2), (3, -1)]).ToBytes(),
+        new IncrementCommand(Bytes.Of("k"), Amount: -2, InitialTtlMs: 1000).ToBytes(),
         GuardedCommand.Encode(account: 3, DeleteCommand.Encode("k"u8), new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).ToArray(),
-        new LeaveLockCommand(Bytes.Of("job/5"), 7, 9).Encode().ToArray(),
+        new LeaveLockCommand(Bytes.Of("job/5"), 7, 9).ToBytes(),
     ];
 
     private static readonly byte[][] Samples =
@@ -42,11 +42,11 @@ public sealed class KvCommandTests
         {
             Puts = [new AuthRole("r", [new KeyPermission(Bytes.Range("a", null), KeyAccess.Read)], AdminPermissions.Members)],
             Removals = [new AuthAccount("u", IsToken: false, 5, "", 0, 0, [])],
-        }).Encode().ToArray(),
-        new LoginCommand(new Kv.Tables.LoginSession(1, 2, 3, 4), 5).Encode().ToArray(),
-        new SetClockCommand(TimeMs: 0x0102030405, IdleMs: 3).Encode().ToArray(),
-        new RevertCommand("a/"u8.ToArray(), To: 1, UnchangedSince: 258).Encode().ToArray(),
-        new SetQuotaCommand("a/"u8.ToArray(), MaxBytes: 258).Encode().ToArray(),
+        }).ToBytes(),
+        new LoginCommand(new Kv.Tables.LoginSession(1, 2, 3, 4), 5).ToBytes(),
+        new SetClockCommand(TimeMs: 0x0102030405, IdleMs: 3).ToBytes(),
+        new RevertCommand("a/"u8.ToArray(), To: 1, UnchangedSince: 258).ToBytes(),
+        new SetQuotaCommand("a/"u8.ToArray(), MaxBytes: 258).ToBytes(),
     ];
 
     public static TheoryData<int> SampleNumbers => [.. Enumerable.Range(0, Samples.Length)];
@@ -205,22 +205,22 @@ public sealed class KvCommandTests
             3 => DeleteRange(sample),
             4 => Compact(sample),
             5 => Settings(sample),
-            8 => Read<GrantLeaseCommand>(sample).Encode().ToArray(),
-            9 => Read<RenewLeasesCommand>(sample).Encode().ToArray(),
-            10 => Read<RevokeLeaseCommand>(sample).Encode().ToArray(),
-            12 => Read<AcquireLockCommand>(sample).Encode().ToArray(),
-            13 => Read<LeaveLockCommand>(sample).Encode().ToArray(),
-            14 => Read<ReleaseLockCommand>(sample).Encode().ToArray(),
+            8 => Read<GrantLeaseCommand>(sample).ToBytes(),
+            9 => Read<RenewLeasesCommand>(sample).ToBytes(),
+            10 => Read<RevokeLeaseCommand>(sample).ToBytes(),
+            12 => Read<AcquireLockCommand>(sample).ToBytes(),
+            13 => Read<LeaveLockCommand>(sample).ToBytes(),
+            14 => Read<ReleaseLockCommand>(sample).ToBytes(),
             15 => GuardedCommand.Encode(Read<GuardedCommand>(sample).Account, Read<GuardedCommand>(sample).Inner.ToArray(), Read<GuardedCommand>(sample).Guard)
                 .ToArray(),
             17 => sample,
-            18 => Read<LoginCommand>(sample).Encode().ToArray(),
-            22 => Read<SetQuotaCommand>(sample).Encode().ToArray(),
-            23 => Read<SetClockCommand>(sample).Encode().ToArray(),
-            24 => Read<RevertCommand>(sample).Encode().ToArray(),
-            25 => Read<CheckpointLeasesCommand>(sample).Encode().ToArray(),
-            26 => Read<IncrementCommand>(sample).Encode().ToArray(),
-            _ => Read<ExpireLeasesCommand>(sample).Encode().ToArray(),
+            18 => Read<LoginCommand>(sample).ToBytes(),
+            22 => Read<SetQuotaCommand>(sample).ToBytes(),
+            23 => Read<SetClockCommand>(sample).ToBytes(),
+            24 => Read<RevertCommand>(sample).ToBytes(),
+            25 => Read<CheckpointLeasesCommand>(sample).ToBytes(),
+            26 => Read<IncrementCommand>(sample).ToBytes(),
+            _ => Read<ExpireLeasesCommand>(sample).ToBytes(),
         });
 
         static byte[] Put(byte[] sample)

@@ -34,7 +34,7 @@ public sealed class StateExporterTests
             using (imported)
             {
                 Assert.Equal(reader.View.Hash, facts.StateHash);
-                Assert.Equal(Describe(reader.View), Describe(SnapshotBytes.Load(SnapshotBytes.Write(imported.Current)).Current));
+                Assert.Equal(Describe(reader.View), Describe(SnapshotBytes.Reload(imported).Current));
             }
         }
 
@@ -101,11 +101,7 @@ public sealed class StateExporterTests
         Assert.Throws<KvInvariantException>(() => Copy(reader, () => { }));
     }
 
-    private static void Apply(KvStore store, long timeMs, ReadOnlySpan<byte> command)
-    {
-        store.Apply(store.Current.AppliedIndex + 1, timeMs, command);
-        store.Publish();
-    }
+    private static void Apply(KvStore store, long timeMs, ReadOnlySpan<byte> command) => store.ApplyNext(command, timeMs);
 
     private static (KvStore Store, KvSnapshotInfo Facts) Copy(KvReader reader, Action betweenSteps)
     {

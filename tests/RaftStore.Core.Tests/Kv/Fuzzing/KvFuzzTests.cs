@@ -23,18 +23,18 @@ public sealed class KvFuzzTests
         nesting.Transact(new KvTransaction(compares, operations, new KvOperations()));
         byte[][] samples =
         [
-            new KvTransaction(compares, operations, nesting).Encode().ToArray(),
+            new KvTransaction(compares, operations, nesting).ToBytes(),
             RangeQueryCodec.Encode(new RangeQuery(KeyRange.Prefix(key)) { Revision = 3, IsDescending = true }),
             PutCommand.Encode(key, [1, 2, 3]),
             PutCommand.Encode(key, [1, 2, 3], new KvCondition(KvConditionKind.ModRevisionIs, 1), wantsPrevious: true),
             DeleteCommand.Encode(key, new KvCondition(KvConditionKind.Exists, 0)),
             DeleteRangeCommand.Encode(KeyRange.Prefix(key)),
             CompactCommand.Encode(1),
-            new SetClockCommand(TimeMs: 1 << 30).Encode().ToArray(),
-            new RevertCommand(key, To: 2).Encode().ToArray(),
+            new SetClockCommand(TimeMs: 1 << 30).ToBytes(),
+            new RevertCommand(key, To: 2).ToBytes(),
             SettingsCommand.Encode([new KvSettingChange(KvSetting.All[0], 1 << 30)]),
         ];
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             31,
             samples,
             bytes =>
@@ -53,9 +53,7 @@ public sealed class KvFuzzTests
                     return refusal;
                 }
             },
-            maxAllocatedBytes: 1 << 20).Run();
-
-        Assert.True(places.Count >= 8, string.Join('\n', places));
+            maxAllocatedBytes: 1 << 20).Run(minPaths: 8);
     }
 
     [Fact]
@@ -76,13 +74,13 @@ public sealed class KvFuzzTests
         RandomCommands commands = new(seed: 1) { CompactOneIn = 50 };
         for (int index = 1; index <= 60; index++)
         {
-            byte[] command = index == 30 ? new SetClockCommand(TimeMs: 1 << 30).Encode().ToArray() : commands.Next(store.Current.Revision, out _);
+            byte[] command = index == 30 ? new SetClockCommand(TimeMs: 1 << 30).ToBytes() : commands.Next(store.Current.Revision, out _);
             store.Apply(index, commands.ClusterTimeMs, command);
             store.Publish();
         }
 
         byte[] sample = SnapshotBytes.Write(store.Current);
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             33,
             [sample, SnapshotBytes.Write(new KvStore().Current)],
             bytes =>
@@ -99,8 +97,6 @@ public sealed class KvFuzzTests
             inputs: 5_000,
 
             // Memory for a value is allocated before the value is read, as much as its header claims. The longest value has 16 MiB.
-            maxAllocatedBytes: 17 << 20).Run();
-
-        Assert.True(places.Count >= 6, string.Join('\n', places));
+            maxAllocatedBytes: 17 << 20).Run(minPaths: 6);
     }
 }

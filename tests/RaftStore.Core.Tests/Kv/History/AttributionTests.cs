@@ -18,7 +18,7 @@ public sealed class AttributionTests
     public AttributionTests()
     {
         Apply(PutCommand.Encode("old"u8, "v"u8));
-        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs)), elapsedMs: 500);
+        Apply(new SetClockCommand(StartMs).ToBytes(), elapsedMs: 500);
     }
 
     private KvView View => _store.Current;
@@ -72,13 +72,13 @@ public sealed class AttributionTests
     {
         foreach (int id in (int[])[1, 2])
         {
-            Apply(CommandGenerators.Encode(new GrantLeaseCommand(id, TtlMs: 1000)));
+            Apply(new GrantLeaseCommand(id, TtlMs: 1000).ToBytes());
             Apply(PutCommand.Encode(Bytes.Numbered("k", id), "v"u8, lease: LeaseBinding.Of(id)), account: 3);
         }
 
-        Apply(CommandGenerators.Encode(new RevokeLeaseCommand(2)), account: 4);
-        Apply(CommandGenerators.Encode(new ExpireLeasesCommand(Term: 1)));
-        Apply(CommandGenerators.Encode(new ExpireLeasesCommand(Term: 1)), elapsedMs: 60_000);
+        Apply(new RevokeLeaseCommand(2).ToBytes(), account: 4);
+        Apply(new ExpireLeasesCommand(Term: 1).ToBytes());
+        Apply(new ExpireLeasesCommand(Term: 1).ToBytes(), elapsedMs: 60_000);
         Apply(PutCommand.Encode("next"u8, "v"u8));
 
         Restart();

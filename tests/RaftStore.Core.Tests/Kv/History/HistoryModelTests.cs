@@ -42,7 +42,7 @@ public sealed class HistoryModelTests
     public void History_RandomCommands_MatchesNaiveHistory(int seed, int keysPerPrefix)
     {
         (_random, _keysPerPrefix) = (new Random(seed), keysPerPrefix);
-        new Step(CommandGenerators.Encode(new SetClockCommand(StartMs))).ApplyTo(_store);
+        new Step(new SetClockCommand(StartMs).ToBytes()).ApplyTo(_store);
         Array.ForEach([1, 2], id => Apply(new GrantLeaseCommand(id, TtlMs: 60_000).Encode()));
         foreach (string[] keys in "abc".SelectMany(letter => Enumerable.Range(0, keysPerPrefix).Select(number => KeyOf(letter, number))).Chunk(100))
         {
@@ -108,7 +108,7 @@ public sealed class HistoryModelTests
             puts.Put(new PutCommand(Bytes.Of(key), Bytes.Of(item!.Value), lease: lease == 0 ? LeaseBinding.None : LeaseBinding.Of(lease)));
         }
 
-        Apply(new KvTransaction([], puts, new KvOperations()).Encode());
+        Apply(puts.ToTransaction().Encode());
         Record(writes);
     }
 

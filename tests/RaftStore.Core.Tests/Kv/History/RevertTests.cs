@@ -96,7 +96,7 @@ public sealed class RevertTests
         Put("a/2", "mistake");
         long previewed = View.Revision;
         Put("a/brief", "v", LeaseBinding.Of(1));
-        Apply(CommandGenerators.Encode(new RevokeLeaseCommand(1)));
+        Apply(new RevokeLeaseCommand(1).ToBytes());
         Put("a/kept", "new", LeaseBinding.Of(2));
         Put("a/new", "v", LeaseBinding.Of(2));
 
@@ -111,7 +111,7 @@ public sealed class RevertTests
     {
         Put("a/2", "leased", Grant(1));
         long previewed = View.Revision;
-        Apply(CommandGenerators.Encode(new RevokeLeaseCommand(1)));
+        Apply(new RevokeLeaseCommand(1).ToBytes());
 
         AssertRefused(KvStatus.RangeChanged, Revert(unchangedSince: previewed));
     }
@@ -124,10 +124,10 @@ public sealed class RevertTests
     public void Revert_OfAnAccount_MustReadThePrefixAndWriteEachChangedKey(string readable, string firstWritable, string endWritable, KvStatus status)
     {
         KeyPermission[] permissions = [new(KeyRange.Prefix(Bytes.Of(readable)), KeyAccess.Read), new(Bytes.Range(firstWritable, endWritable), KeyAccess.Write)];
-        Apply(CommandGenerators.Encode(new AuthChange(0, IsEnabled: true)
+        Apply(new AuthChange(0, IsEnabled: true)
         {
             Puts = [new AuthRole("role", permissions, AdminPermissions.None), new AuthAccount("user", IsToken: false, 3, "", 0, 0, ["role"])],
-        }));
+        }.ToBytes());
 
         KvResult result = new Step(Guards.As(3, Revert()).ToArray()).ApplyTo(_store);
 
@@ -138,10 +138,10 @@ public sealed class RevertTests
     [Fact]
     public void Revert_UnderAPrefixQuota_CountsItsNetEffect()
     {
-        Apply(CommandGenerators.Encode(new SetQuotaCommand(Bytes.Of("a/"), MaxBytes: 16, MaxKeys: 2)));
+        Apply(new SetQuotaCommand(Bytes.Of("a/"), MaxBytes: 16, MaxKeys: 2).ToBytes());
         AssertRefused(KvStatus.PrefixQuotaReached, Revert());
 
-        Apply(CommandGenerators.Encode(new SetQuotaCommand(Bytes.Of("a/"), MaxBytes: 17, MaxKeys: 2)));
+        Apply(new SetQuotaCommand(Bytes.Of("a/"), MaxBytes: 17, MaxKeys: 2).ToBytes());
         Apply(Revert());
 
         Assert.Equal(AtTarget, Items);
@@ -225,7 +225,7 @@ public sealed class RevertTests
     }
 
     private static byte[] Revert(long to = Target, long unchangedSince = long.MaxValue) =>
-        CommandGenerators.Encode(new RevertCommand(Bytes.Of("a/"), to, unchangedSince));
+        new RevertCommand(Bytes.Of("a/"), to, unchangedSince).ToBytes();
 
     private KvResult Apply(byte[] command)
     {
@@ -244,11 +244,11 @@ public sealed class RevertTests
 
     private void Put(string key, string value, LeaseBinding lease = default) => Apply(PutCommand.Encode(Bytes.Of(key), Bytes.Of(value), lease: lease));
 
-    private void Set(string setting, long value) => Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find(setting)!, value)]));
+    private void Set(string setting, long value) => Apply(StoreWriting.Setting(setting, value));
 
     private LeaseBinding Grant(long id)
     {
-        Apply(CommandGenerators.Encode(new GrantLeaseCommand(id, TtlMs: 60_000)));
+        Apply(new GrantLeaseCommand(id, TtlMs: 60_000).ToBytes());
         return LeaseBinding.Of(id);
     }
 }

@@ -32,7 +32,7 @@ public sealed class LeaseModelTests
             Check();
             if (random.Next(10) == 0)
             {
-                _twin = SnapshotBytes.Load(SnapshotBytes.Write(_twin.Current));
+                _twin = SnapshotBytes.Reload(_twin);
             }
         }
     }

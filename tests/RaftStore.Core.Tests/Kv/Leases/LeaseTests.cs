@@ -164,7 +164,7 @@ public sealed class LeaseTests
         puts.Put(new PutCommand("x"u8, "1"u8, lease: LeaseBinding.WithTtl(1000)));
         puts.Put(new PutCommand("y"u8, "1"u8, lease: LeaseBinding.Of(7)));
 
-        Assert.Equal(KvStatus.LeaseNotFound, Apply(new KvTransaction([], puts, new KvOperations()).Encode().Span).Status);
+        Assert.Equal(KvStatus.LeaseNotFound, Apply(puts.ToTransaction().Encode().Span).Status);
         Assert.Equal((0, 0), (Current().KeyCount, View().All.Count()));
     }
 
@@ -214,7 +214,7 @@ public sealed class LeaseTests
     [Fact]
     public void Quota_Full_RefusesLeases()
     {
-        Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 20)]));
+        Apply(StoreWriting.Setting("quotaBytes", 1 << 20));
         Apply(PutCommand.Encode("big"u8, new byte[(1 << 20) - 10 - KvLimits.VersionOverheadBytes]));
 
         Assert.Equal(KvStatus.QuotaReached, Grant(0, 1000).Status);
@@ -223,7 +223,7 @@ public sealed class LeaseTests
     [Fact]
     public void MaxClientLeases_Reached_RefusesMoreToThatClientOnly()
     {
-        Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("clientLeasesMax")!, 3)]));
+        Apply(StoreWriting.Setting("clientLeasesMax", 3));
         Grant(7, 1000);
         Put("a", LeaseBinding.WithTtl(1000));
         Assert.Equal(KvStatus.Done, Put("a", LeaseBinding.WithTtl(2000)).Status);
@@ -231,7 +231,7 @@ public sealed class LeaseTests
         KvOperations two = new();
         two.Put(new PutCommand("x"u8, "1"u8, lease: LeaseBinding.WithTtl(1000)));
         two.Put(new PutCommand("y"u8, "1"u8, lease: LeaseBinding.WithTtl(1000)));
-        Assert.Equal(KvStatus.TooManyLeases, Apply(new KvTransaction([], two, new KvOperations()).Encode().Span).Status);
+        Assert.Equal(KvStatus.TooManyLeases, Apply(two.ToTransaction().Encode().Span).Status);
 
         AcquireLockCommand claim = new(Bytes.Of("lock"), "me", TtlMs: 1000, Waits: false);
         Assert.Equal(KvStatus.Done, Apply(claim.Encode().Span).Status);

@@ -350,11 +350,11 @@ public sealed class LockTests
         for (int i = 0; i < depth; i++)
         {
             KvOperations outer = new();
-            outer.Transact(new KvTransaction([], operations, new KvOperations()));
+            outer.Transact(operations.ToTransaction());
             operations = outer;
         }
 
-        byte[] command = Guards.Once("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
+        byte[] command = Guards.Once("t", operations.ToTransaction().Encode().Span).ToArray();
         Assert.Null(KvCommand.CheckRequest(command));
 
         Assert.Equal(Apply(command).Revision, Apply(command).Revision);
@@ -372,7 +372,7 @@ public sealed class LockTests
         KvOperations operations = new();
         operations.Delete(new DeleteRangeCommand(Bytes.Range("r", "s")));
         operations.Put(new PutCommand("after"u8, "1"u8));
-        byte[] command = Guards.Once("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
+        byte[] command = Guards.Once("t", operations.ToTransaction().Encode().Span).ToArray();
 
         KvResult first = Apply(command);
         KvResult again = Apply(command);
@@ -406,7 +406,7 @@ public sealed class LockTests
         Assert.Equal(["a", "b"], Claims().Select(claim => claim.Owner));
     }
 
-    private void Reload() => _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+    private void Reload() => _store = SnapshotBytes.Reload(_store);
 
     private KvResult Apply(ReadOnlySpan<byte> command)
     {

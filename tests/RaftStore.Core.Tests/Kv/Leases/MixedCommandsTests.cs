@@ -32,7 +32,7 @@ public sealed class MixedCommandsTests
         {
             timeMs += _random.Next(8) == 0 ? _random.Next(3000) : _random.Next(30);
             term += _random.Next(60) == 0 ? 1 : 0;
-            byte[] command = _random.Next(14) == 0 ? new ExpireLeasesCommand(term).Encode().ToArray() : Wrapped(Request());
+            byte[] command = _random.Next(14) == 0 ? new ExpireLeasesCommand(term).ToBytes() : Wrapped(Request());
 
             KvResult result = _store.Apply(index, timeMs, command);
 
@@ -51,7 +51,7 @@ public sealed class MixedCommandsTests
             Assert.Equal(_store.Current.LiveBytes, _twin.Current.LiveBytes);
             if (_random.Next(12) == 0)
             {
-                _twin = SnapshotBytes.Load(SnapshotBytes.Write(_twin.Current));
+                _twin = SnapshotBytes.Reload(_twin);
             }
         }
     }

@@ -10,7 +10,6 @@ namespace RaftStore.Kv.Tests.Leases;
 public sealed class SessionTests
 {
     private KvStore _store = new();
-    private long _index;
     private long _timeMs;
 
     [Fact]
@@ -71,7 +70,7 @@ public sealed class SessionTests
         long bytes = _store.Current.UsedBytes;
         Put(session, 6, acknowledged: 4);
         Assert.True(_store.Current.UsedBytes < bytes, "the results were not forgotten");
-        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        _store = SnapshotBytes.Reload(_store);
 
         Assert.Equal(KvStatus.SessionExpired, Put(session, 4).Status);
         Assert.Equal(5, Put(session, 5).Version);
@@ -135,10 +134,5 @@ public sealed class SessionTests
     private KvResult Put(long session, long sequence, long acknowledged = 0) =>
         Apply(Guards.Once(new SessionKey(session, sequence).ToString(), PutCommand.Encode("k"u8, "1"u8), acknowledged));
 
-    private KvResult Apply(ReadOnlyMemory<byte> command)
-    {
-        KvResult result = _store.Apply(++_index, _timeMs, command.Span);
-        _store.Publish();
-        return result;
-    }
+    private KvResult Apply(ReadOnlyMemory<byte> command) => _store.ApplyNext(command.Span, _timeMs);
 }

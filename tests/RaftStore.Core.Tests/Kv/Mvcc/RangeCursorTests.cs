@@ -69,9 +69,5 @@ public sealed class RangeCursorTests : IDisposable
         return true;
     }
 
-    private void Apply(byte[] command)
-    {
-        _store.Apply(_store.Current.AppliedIndex + 1, 0, command);
-        _store.Publish();
-    }
+    private void Apply(byte[] command) => _store.ApplyNext(command);
 }

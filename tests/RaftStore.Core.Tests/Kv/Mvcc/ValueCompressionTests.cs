@@ -28,7 +28,7 @@ public sealed class ValueCompressionTests
         }
 
         store.Publish();
-        using KvStore loaded = SnapshotBytes.Load(SnapshotBytes.Write(store.Current));
+        using KvStore loaded = SnapshotBytes.Reload(store);
 
         foreach (KvStore each in (KvStore[])[store, loaded])
         {

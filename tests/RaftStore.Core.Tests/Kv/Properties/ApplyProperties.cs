@@ -39,7 +39,7 @@ public sealed class ApplyProperties
     [Fact]
     public void Restart_WithTheLowestLeaseId_GivesTheSameState()
         => AssertSameOnTwoNodes(
-            [new(CommandGenerators.Encode(new GrantLeaseCommand(long.MinValue, 60_000))), new(CommandGenerators.Encode(new ExpireLeasesCommand(Term: 1)))]);
+            [new(new GrantLeaseCommand(long.MinValue, 60_000).ToBytes()), new(new ExpireLeasesCommand(Term: 1).ToBytes())]);
 
     [Fact]
     public void Apply_AnyTransactionOnTheLargestValues_GivesAResultThatCanBeSent()

@@ -54,10 +54,10 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         Gen.OneOf("", "a", "a\0", "b", "\0", "\u00FF").Select(text => Encoding.Latin1.GetBytes(text)),
         Gen.OneOf(Gen.Const(KvLimits.None), Gen.Long[0, 12]),
         Gen.OneOf(Gen.Const(KvLimits.None), Gen.Long[0, 3]),
-        (prefix, maxBytes, maxKeys) => Encode(new SetQuotaCommand(prefix, maxBytes, maxKeys)));
+        (prefix, maxBytes, maxKeys) => new SetQuotaCommand(prefix, maxBytes, maxKeys).ToBytes());
 
     /// <summary>Turns permissions on. Root has all; account 3 has the prefix a, 4 has b, 5 may only write, and 6 may only read.</summary>
-    internal static byte[] EnableAuth { get; } = Encode(new AuthChange(0, IsEnabled: true)
+    internal static byte[] EnableAuth { get; } = new AuthChange(0, IsEnabled: true)
     {
         Puts =
         [
@@ -67,7 +67,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             .. UserWithRole(5, "", KeyAccess.Write),
             .. UserWithRole(6, "", KeyAccess.Read),
         ],
-    });
+    }.ToBytes();
 
     /// <summary>Any command that can be decoded. Some have an extreme number written over any of their bytes, which also reaches fields that are added
     /// later.</summary>
@@ -77,16 +77,16 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     /// <summary>Requests about leases, locks and their keys.</summary>
     internal Gen<byte[]> Coordination => Gen.Frequency(
         (4, Put(Condition)),
-        (1, Gen.Select(key, Number, Gen.OneOf(Ttl, Gen.Const(0L)), (counter, amount, ttlMs) => Encode(new IncrementCommand(counter, amount, ttlMs)))),
-        (2, Gen.Select(LeaseId, Ttl, Gen.Bool, (id, ttlMs, isSession) => Encode(new GrantLeaseCommand(id, ttlMs, isSession)))),
-        (1, Gen.Frequency((20, LeaseId.Array[1, 3]), (1, LeaseId.Array[RenewLeasesCommand.MaxCount])).Select(ids => Encode(new RenewLeasesCommand(ids)))),
-        (1, LeaseId.Select(id => Encode(new RevokeLeaseCommand(id)))),
+        (1, Gen.Select(key, Number, Gen.OneOf(Ttl, Gen.Const(0L)), (counter, amount, ttlMs) => new IncrementCommand(counter, amount, ttlMs).ToBytes())),
+        (2, Gen.Select(LeaseId, Ttl, Gen.Bool, (id, ttlMs, isSession) => new GrantLeaseCommand(id, ttlMs, isSession).ToBytes())),
+        (1, Gen.Frequency((20, LeaseId.Array[1, 3]), (1, LeaseId.Array[RenewLeasesCommand.MaxCount])).Select(ids => new RenewLeasesCommand(ids).ToBytes())),
+        (1, LeaseId.Select(id => new RevokeLeaseCommand(id).ToBytes())),
         (3, Gen.Select(Lock, Gen.OneOf(Lock, Gen.Const("")), Ttl, Gen.Bool,
-            (name, owner, ttlMs, waits) => Encode(new AcquireLockCommand(Bytes.Of(name), owner, ttlMs, waits)))),
-        (1, Gen.Select(Lock, LeaseId, value, Gen.Bool, (name, lease, candidate, mustExist) => Encode(
-            new AcquireLockCommand(Bytes.Of(name), "", KvLease.MinTtlMs, Waits: true) { Lease = lease, Value = candidate, MustExist = mustExist }))),
-        (2, Gen.Select(LeaseId, Gen.Long[1, 3], (lease, token) => Encode(new LeaveLockCommand(LockClaim.KeyOf("a"u8, lease), token, Request: 0)))),
-        (1, Gen.Select(Lock, Positive, (name, token) => Encode(new ReleaseLockCommand(Bytes.Of(name), token)))));
+            (name, owner, ttlMs, waits) => new AcquireLockCommand(Bytes.Of(name), owner, ttlMs, waits).ToBytes())),
+        (1, Gen.Select(Lock, LeaseId, value, Gen.Bool, (name, lease, candidate, mustExist) =>
+            new AcquireLockCommand(Bytes.Of(name), "", KvLease.MinTtlMs, Waits: true) { Lease = lease, Value = candidate, MustExist = mustExist }.ToBytes())),
+        (2, Gen.Select(LeaseId, Gen.Long[1, 3], (lease, token) => new LeaveLockCommand(LockClaim.KeyOf("a"u8, lease), token, Request: 0).ToBytes())),
+        (1, Gen.Select(Lock, Positive, (name, token) => new ReleaseLockCommand(Bytes.Of(name), token).ToBytes())));
 
     /// <summary>Transactions that write, and then read a few times or as often as they may.</summary>
     internal Gen<byte[]> Batch => Gen.Select(
@@ -99,10 +99,10 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             (8, Coordination), (1, Delete(Condition)), (1, DeleteRange), (3, Transaction(depth: 2)), (1, Administration), (1, Revert)))),
         (1, Read),
         (2, Gen.Select(Gen.OneOf(-1, 0, 5000, Attribution.MaxTimeMs), Gen.OneOf(1, 5000, 1L << 40, Attribution.MaxTimeMs),
-            (idleMs, timeMs) => Encode(new SetClockCommand(timeMs, idleMs < 0 ? null : idleMs)))),
-        (3, Gen.Select(Positive, Gen.OneOf(1, ExpireLeasesCommand.MaxWork), (term, work) => Encode(new ExpireLeasesCommand(term, work)))),
-        (1, Gen.Select(LeaseId, Gen.OneOf(-KvLease.MinTtlMs, 0, KvLease.MaxTtlMs)).Array[1, 3].Select(leases => Encode(new CheckpointLeasesCommand(leases)))),
-        (1, Gen.Const(Encode(new UpgradeRulesCommand(RulesVersion.Latest)))));
+            (idleMs, timeMs) => new SetClockCommand(timeMs, idleMs < 0 ? null : idleMs).ToBytes())),
+        (3, Gen.Select(Positive, Gen.OneOf(1, ExpireLeasesCommand.MaxWork), (term, work) => new ExpireLeasesCommand(term, work).ToBytes())),
+        (1, Gen.Select(LeaseId, Gen.OneOf(-KvLease.MinTtlMs, 0, KvLease.MaxTtlMs)).Array[1, 3].Select(leases => new CheckpointLeasesCommand(leases).ToBytes())),
+        (1, Gen.Const(new UpgradeRulesCommand(RulesVersion.Latest).ToBytes())));
 
     private Gen<KeyRange> Range => Gen.OneOf(
         Gen.Const(KeyRange.From(default)),
@@ -114,7 +114,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
 
     private Gen<byte[]> Revert => Gen.Select(
         Gen.OneOf(key, Gen.Const(Array.Empty<byte>())), Gen.Frequency((6, Gen.Long[0, 6]), (1, Positive)), Gen.OneOf(Gen.Const(long.MaxValue), Positive),
-        (prefix, to, unchangedSince) => Encode(new RevertCommand(prefix, to, Math.Max(to, unchangedSince))));
+        (prefix, to, unchangedSince) => new RevertCommand(prefix, to, Math.Max(to, unchangedSince)).ToBytes());
 
     private Gen<byte[]> Read => Gen.Select(
         Range, Gen.OneOf(0, 1, 2, int.MaxValue), Gen.OneOf(Gen.Const(RangeSortOrder.Key), Gen.Enum<RangeSortOrder>()), Gen.Int[0, 9], Optional.Array[5],
@@ -144,20 +144,18 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     private Gen<byte[]> Administration => Gen.OneOf(
         Quota,
         Positive.Select(CompactCommand.Encode),
-        Gen.OneOf(1, 6, BumpRevisionCommand.MaxRevision).Select(revision => Encode(new BumpRevisionCommand(revision))),
+        Gen.OneOf(1, 6, BumpRevisionCommand.MaxRevision).Select(revision => new BumpRevisionCommand(revision).ToBytes()),
         Gen.Select(Gen.OneOf([.. KvSetting.All]), Gen.Int[0, 2],
             (setting, end) => SettingsCommand.Encode([new KvSettingChange(setting, end == 2 ? setting.Max : setting.Min + end)])),
         Gen.Select(Gen.Long[0, 2], Gen.Bool, Record.Array[0, 4], Record.Array[0, 1],
-            (revision, isEnabled, puts, removals) => Encode(new AuthChange(revision, isEnabled) { Puts = puts, Removals = removals })),
+            (revision, isEnabled, puts, removals) => new AuthChange(revision, isEnabled) { Puts = puts, Removals = removals }.ToBytes()),
         Gen.Select(Gen.OneOf(UInt128.Zero, UInt128.MaxValue), Positive.Array[4],
-            (hash, numbers) => Encode(new LoginCommand(new LoginSession(hash, numbers[0], numbers[1], numbers[2]), numbers[3]))));
-
-    internal static byte[] Encode<TCommand>(TCommand command)
-        where TCommand : IKvCommand, allows ref struct => command.Encode().ToArray();
+            (hash, numbers) => new LoginCommand(new LoginSession(hash, numbers[0], numbers[1], numbers[2]), numbers[3]).ToBytes()));
 
     /// <summary>Root's command that deletes a user of <see cref="EnableAuth"/>.</summary>
-    internal static byte[] RemoveUser(KvView view, string name) => Guards.As(Root, Encode(
-        new AuthChange(view.Table<AuthView>().Revision, IsEnabled: true) { Removals = [new AuthAccount(name, IsToken: false, 0, "", 0, 0, [])] })).ToArray();
+    internal static byte[] RemoveUser(KvView view, string name) => Guards.As(Root,
+        new AuthChange(view.Table<AuthView>().Revision, IsEnabled: true) { Removals = [new AuthAccount(name, IsToken: false, 0, "", 0, 0, [])] }.ToBytes())
+        .ToArray();
 
     /// <summary>Wraps some requests in a fence, an idempotency key and an account.</summary>
     internal static Gen<byte[]> Guarded(Gen<byte[]> request)
@@ -186,7 +184,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
 
     private Gen<byte[]> Put(Gen<KvCondition> conditions) => Gen.Select(key, value, conditions, Gen.Bool, Lease, Gen.Int[0, 9],
         (name, content, condition, wantsPrevious, lease, keeps)
-            => Encode(new PutCommand(name, content, condition, wantsPrevious, lease) { KeepsValue = keeps == 9 }));
+            => new PutCommand(name, content, condition, wantsPrevious, lease) { KeepsValue = keeps == 9 }.ToBytes());
 
     private Gen<byte[]> Delete(Gen<KvCondition> conditions)
         => Gen.Select(key, conditions, Gen.Bool, (name, condition, wantsPrevious) => DeleteCommand.Encode(name, condition, wantsPrevious));
@@ -203,7 +201,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     /// <summary>Encodes a transaction of encoded operations, which come in runs.</summary>
     internal static byte[] EncodeTransaction(KvCompare[] compares, byte[][][] success, byte[][][] failure)
     {
-        List<byte> command = [.. Encode(new KvTransaction(compares, new KvOperations(), new KvOperations()))];
+        List<byte> command = [.. new KvTransaction(compares, new KvOperations(), new KvOperations()).ToBytes()];
         foreach (byte[] operation in success.Concat(failure).SelectMany(run => run))
         {
             command.AddRange(BitConverter.GetBytes(operation.Length));

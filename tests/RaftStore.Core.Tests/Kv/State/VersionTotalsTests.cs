@@ -1,3 +1,4 @@
+using System.Text;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
@@ -44,7 +45,7 @@ public sealed class VersionTotalsTests
     private static UInt128 Hash(string keyAndValue, int keyBytes, VersionMetadata stamp)
     {
         VersionTotals totals = default;
-        totals.Add(new KvItemSpan(System.Text.Encoding.ASCII.GetBytes(keyAndValue), keyBytes, stamp), replacedBytes: 0);
+        totals.Add(new KvItemSpan(Encoding.ASCII.GetBytes(keyAndValue), keyBytes, stamp), replacedBytes: 0);
         return totals.HashSum;
     }
 }

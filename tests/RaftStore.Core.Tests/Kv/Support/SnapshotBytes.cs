@@ -22,6 +22,9 @@ internal static class SnapshotBytes
         return KvStore.FromSnapshot(loader);
     }
 
+    /// <summary>A copy of a store, as a node has it after loading a snapshot.</summary>
+    internal static KvStore Reload(KvStore store) => Load(Write(store.Current));
+
     internal static void AssertSame(KvView expected, KvView actual)
     {
         Assert.Equal(expected.Summary, actual.Summary);

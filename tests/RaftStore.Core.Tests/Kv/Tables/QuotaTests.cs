@@ -22,7 +22,7 @@ public sealed class QuotaTests : IDisposable
         Gen<byte[]> key = Gen.OneOf("a", "a\0", "a\0b", "ab", "b", "bb", "c").Select(Bytes.Of).Select(bytes => bytes is [(byte)'c'] ? [255, 255] : bytes);
         Gen<byte[]> operation = Gen.Frequency(
             (6, Gen.Select(key, Gen.Int[0, 6], (name, length) => PutCommand.Encode(name, new byte[length]))),
-            (1, key.Select(name => CommandGenerators.Encode(new PutCommand(name, default) { KeepsValue = true }))),
+            (1, key.Select(name => new PutCommand(name, default) { KeepsValue = true }.ToBytes())),
             (1, key.Select(name => PutCommand.Encode(name, [], lease: LeaseBinding.WithTtl(KvLease.MinTtlMs)))),
             (1, key.Select(name => DeleteCommand.Encode(name))),
             (1, key.Select(prefix => DeleteRangeCommand.Encode(KeyRange.Prefix(prefix)))),
@@ -63,7 +63,7 @@ public sealed class QuotaTests : IDisposable
     [Fact]
     public void Put_Churn_CountsNoHistoryAndRefusesNobodyElse()
     {
-        Array.ForEach([SettingsCommand.Encode([new(KvSetting.Find("quotaBytes")!, 16 << 10)]), Set("a", 1001), Set("b", 1001)], Succeed);
+        Array.ForEach([StoreWriting.Setting("quotaBytes", 16 << 10), Set("a", 1001), Set("b", 1001)], Succeed);
 
         for (int i = 0; i < 100; i++)
         {
@@ -114,7 +114,7 @@ public sealed class QuotaTests : IDisposable
 
         Assert.Equal(KvStatus.TooManyQuotas, new Step(Set("new", 1)).ApplyTo(_store).Status);
         Array.ForEach([Set("0001", 2), Set("0002"), Set("new", 1)], Succeed);
-        Assert.Equal(_store.Current.Hash, SnapshotBytes.Load(SnapshotBytes.Write(_store.Current)).Current.Hash);
+        Assert.Equal(_store.Current.Hash, SnapshotBytes.Reload(_store).Current.Hash);
     }
 
     [Fact]
@@ -144,7 +144,7 @@ public sealed class QuotaTests : IDisposable
     public void Name_AnyPrefix_IsPrintable(string hex, string name) => Assert.Equal(name, new PrefixQuota(Convert.FromHexString(hex), 1, 1).Name);
 
     internal static byte[] Set(string prefix, long maxBytes = KvLimits.None, long maxKeys = KvLimits.None)
-        => CommandGenerators.Encode(new SetQuotaCommand(Bytes.Of(prefix), maxBytes, maxKeys));
+        => new SetQuotaCommand(Bytes.Of(prefix), maxBytes, maxKeys).ToBytes();
 
     internal static void AssertExactUsage(KvView view)
         => Assert.All(view.Table<QuotasView>().All, quota => Assert.Equal(UsageOf(quota, view), (quota.UsedBytes, quota.UsedKeys)));
@@ -172,7 +172,7 @@ public sealed class QuotaTests : IDisposable
             Assert.DoesNotContain(before, quota => HasOutgrown(quota, store.Current));
             if (result.Status == KvStatus.PrefixQuotaReached)
             {
-                using KvStore unlimited = SnapshotBytes.Load(SnapshotBytes.Write(store.Current));
+                using KvStore unlimited = SnapshotBytes.Reload(store);
                 Assert.All(before, quota => Assert.Equal((quota.UsedBytes, quota.UsedKeys), UsageOf(quota, unlimited.Current)));
                 Assert.All(before, quota => unlimited.State.Quotas.Set(new PrefixQuota(quota.Prefix, KvLimits.None, KvLimits.None)));
                 bool isApplied = new Step(step.Command).ApplyTo(unlimited).Status is KvStatus.Done or KvStatus.ComparisonFailed;

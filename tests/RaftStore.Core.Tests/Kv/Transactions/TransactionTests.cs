@@ -67,7 +67,7 @@ public sealed class TransactionTests
         success.Delete(new DeleteCommand("b"u8, wantsPrevious: true));
         success.Read(new RangeQuery(Bytes.Range("a", "d")) { Limit = 1, KeysOnly = true });
 
-        KvResult result = Do(new KvTransaction([], success, new KvOperations()));
+        KvResult result = Do(success.ToTransaction());
 
         Assert.Equal((KvStatus.Done, 3L), (result.Status, result.Revision));
         Assert.Equal(["a=2", "b=old", "c=1"], ItemsOf(result.Parts[2]));
@@ -88,7 +88,7 @@ public sealed class TransactionTests
         success.Read(new RangeQuery(Bytes.Range("a", null)) { Revision = 2 });
         success.Read(new RangeQuery(Bytes.Range("a", null)));
 
-        KvResult result = Do(new KvTransaction([], success, new KvOperations()));
+        KvResult result = Do(success.ToTransaction());
 
         Assert.Equal(["a=1"], ItemsOf(result.Parts[1]));
         Assert.Equal(["a=3"], ItemsOf(result.Parts[2]));
@@ -106,7 +106,7 @@ public sealed class TransactionTests
         success.Put(new PutCommand("a"u8, "3"u8));
         success.Read(new RangeQuery(Bytes.Range("a", null)) { Revision = revision });
 
-        Assert.Equal(expected, Do(new KvTransaction([], success, new KvOperations())).Status);
+        Assert.Equal(expected, Do(success.ToTransaction()).Status);
         Assert.Equal(["a=2"], _store.Current.List(KeyRange.From(default), 3).Items.Select(item =>
             $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}"));
     }
@@ -128,7 +128,7 @@ public sealed class TransactionTests
         {
             KvOperations success = new();
             success.Put(put);
-            KvStatus status = inTransaction ? Do(new KvTransaction([], success, new KvOperations())).Status
+            KvStatus status = inTransaction ? Do(success.ToTransaction()).Status
                 : _store.Apply(++_index, 0, put.Encode().Span).Status;
             _store.Publish();
             return status;
@@ -233,7 +233,7 @@ public sealed class TransactionTests
         success.Put(new PutCommand("a"u8, "1"u8));
         success.Put(new PutCommand("b"u8, "12345678901"u8));
 
-        KvResult result = Do(new KvTransaction([], success, new KvOperations()));
+        KvResult result = Do(success.ToTransaction());
 
         Assert.Equal((KvStatus.TooLarge, 1L, 0), (result.Status, result.Revision, result.Parts.Count));
         Assert.Equal(0, _store.Current.KeyCount);
@@ -248,7 +248,7 @@ public sealed class TransactionTests
         success.Delete(new DeleteCommand("a"u8));
         success.Put(new PutCommand("b"u8, "1234567"u8));
 
-        KvResult result = store.Apply(2, 0, new KvTransaction([], success, new KvOperations()).Encode().Span);
+        KvResult result = store.Apply(2, 0, success.ToTransaction().Encode().Span);
 
         Assert.Equal((KvStatus.Done, 3L), (result.Status, result.Revision));
     }
@@ -296,13 +296,13 @@ public sealed class TransactionTests
 
             if (level > 0)
             {
-                outer.Transact(new KvTransaction([], operations, new KvOperations()));
+                outer.Transact(operations.ToTransaction());
             }
 
             operations = outer;
         }
 
-        Assert.Equal(isAllowed, new KvTransaction([], operations, new KvOperations()).Check() is null);
+        Assert.Equal(isAllowed, operations.ToTransaction().Check() is null);
     }
 
     [Fact]
@@ -313,7 +313,7 @@ public sealed class TransactionTests
         success.Delete(new DeleteRangeCommand(Bytes.Range("b", "c"), wantsPrevious: true));
         success.Read(new RangeQuery(KeyRange.Only(Bytes.Of("a"))));
         KvCompare compare = KvCompare.OfValue(Bytes.Of("a"), KvCompareOperator.Equal, Bytes.Of("0"));
-        byte[] command = new KvTransaction([compare], success, new KvOperations()).Encode().ToArray();
+        byte[] command = new KvTransaction([compare], success, new KvOperations()).ToBytes();
         Assert.Null(KvCommand.Check(command));
 
         for (int length = 0; length < command.Length; length++)
@@ -373,7 +373,7 @@ public sealed class TransactionTests
                 success.Delete(new DeleteCommand("k"u8, wantsPrevious: true));
             }
 
-            return new KvTransaction([], success, new KvOperations());
+            return success.ToTransaction();
         }
     }
 
@@ -391,7 +391,7 @@ public sealed class TransactionTests
             success.Read(new RangeQuery(KeyRange.Only(Bytes.Numbered("k", i))));
         }
 
-        KvResult result = Do(new KvTransaction([], success, new KvOperations()));
+        KvResult result = Do(success.ToTransaction());
 
         Assert.Equal(KvStatus.Done, result.Status);
         Assert.All(result.Parts.Skip(64), read => Assert.Single(ItemsOf(read)));
@@ -413,7 +413,7 @@ public sealed class TransactionTests
     {
         KvOperations success = new();
         fill(success);
-        return new KvTransaction([], success, new KvOperations()).Check();
+        return success.ToTransaction().Check();
     }
 
     private static KvTransaction ReadingAll(int times)
@@ -424,7 +424,7 @@ public sealed class TransactionTests
             success.Read(new RangeQuery(KeyRange.From(default)));
         }
 
-        return new KvTransaction([], success, new KvOperations());
+        return success.ToTransaction();
     }
 
     private IEnumerable<string> ItemsOf(KvResult read)

@@ -21,7 +21,7 @@ public sealed class BootstrapProtocolTests
 
         BootstrapStep step = only.Protocol!.Next();
         Assert.Equal(BootstrapAction.Formed, step.Action);
-        Assert.Equal(new NodeId(1), step.Identity!.Node);
+        Assert.Equal(N1, step.Identity!.Node);
         Assert.NotEqual(ClusterId.None, step.Identity.Cluster);
     }
 

@@ -99,13 +99,13 @@ public sealed class BootstrapStateTests
     {
         BootstrapState state = new(Self, Discovery(), Forming() with { State = BootstrapPhase.Formed }, configured: null);
 
-        state.BecameMember(new ClusterId(5), new NodeId(1));
+        state.BecameMember(new ClusterId(5), N1);
 
         PeerInfo said = state.RespondToProbe("n2", "n2:1", 0);
-        Assert.Equal((NodeStage.Formed, new ClusterId(5), new NodeId(1), "http://n1"), (said.Stage, said.Cluster, said.Id, said.ClientAddress));
+        Assert.Equal((NodeStage.Formed, new ClusterId(5), N1, "http://n1"), (said.Stage, said.Cluster, said.Id, said.ClientAddress));
     }
 
     private static PeerDiscovery Discovery() => new("n1", "n1:1", incarnation: 11, expect: 3);
 
-    private static NodeIdentity Forming() => new(new ClusterId(5), new NodeId(1), "n1", BootstrapPhase.Forming, Three);
+    private static NodeIdentity Forming() => new(new ClusterId(5), N1, "n1", BootstrapPhase.Forming, Three);
 }

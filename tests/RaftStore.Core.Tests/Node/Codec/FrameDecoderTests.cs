@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using RaftStore.Kv;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
@@ -138,7 +139,7 @@ public sealed class FrameDecoderTests
 
         Assert.All(append.Batches, batch =>
         {
-            Assert.True(System.Runtime.InteropServices.MemoryMarshal.TryGetArray(batch.Bytes, out ArraySegment<byte> segment));
+            Assert.True(MemoryMarshal.TryGetArray(batch.Bytes, out ArraySegment<byte> segment));
             Assert.Same(frame, segment.Array);
         });
     }
@@ -247,8 +248,8 @@ public sealed class FrameDecoderTests
         byte[] frame = FrameSamples.Frames().First();
 
         Assert.NotNull(new FrameDecoder(new ClusterId(1), FrameSamples.To).TryDecode(FrameSamples.From, PeerChannel.Control, frame, out _));
-        Assert.NotNull(new FrameDecoder(FrameSamples.Cluster, new NodeId(3)).TryDecode(FrameSamples.From, PeerChannel.Control, frame, out _));
-        Assert.NotNull(FrameSamples.Decoder.TryDecode(new NodeId(3), PeerChannel.Control, frame, out _));
+        Assert.NotNull(new FrameDecoder(FrameSamples.Cluster, N3).TryDecode(FrameSamples.From, PeerChannel.Control, frame, out _));
+        Assert.NotNull(FrameSamples.Decoder.TryDecode(N3, PeerChannel.Control, frame, out _));
     }
 
     [Fact]

@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using System.Text;
 using RaftStore.Kv;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
@@ -18,15 +20,15 @@ internal static class FrameSamples
 
     public static readonly Configuration Members = new(
     [
-        new Member(new NodeId(1), "n1", "h1:1", "http://c1"),
-        new Member(new NodeId(2), "n2", "h2:2", ""),
+        new Member(N1, "n1", "h1:1", "http://c1"),
+        new Member(N2, "n2", "h2:2", ""),
     ]);
 
     public static FrameDecoder Decoder => new(Cluster, To);
 
     public static EntryBatch Batch(long firstIndex, long term, params string[] payloads)
         => EntryBatch.Seal(new EntryId(firstIndex, term), 1234, EntryKind.Command,
-            [.. payloads.Select(text => new ReadOnlyMemory<byte>(System.Text.Encoding.UTF8.GetBytes(text)))]);
+            [.. payloads.Select(text => new ReadOnlyMemory<byte>(Encoding.UTF8.GetBytes(text)))]);
 
     public static IEnumerable<Message> Messages()
     {
@@ -52,16 +54,16 @@ internal static class FrameSamples
         yield return new RoundTripResponse(From, To, Term, 99, new VoterHealthReport(true, 40, -1, 2, 10_000));
         yield return new RepairSnapshotRequest(From, To, Term, 3000);
         yield return new AdminRequest(From, To, Term, 43, 5000, false,
-            new MembershipAction(new LearnerAddition("n4", "h4:4", "http://c4", true, new NodeId(2), 0x1122334455667788)));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new LearnerPromotion(new NodeId(4))));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new MemberRemoval(new NodeId(4), Force: true)));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new MemberUpdate(new NodeId(4), null, "http://c5", 9)));
+            new MembershipAction(new LearnerAddition("n4", "h4:4", "http://c4", true, N2, 0x1122334455667788)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new LearnerPromotion(N4)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new MemberRemoval(N4, Force: true)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new MemberUpdate(N4, null, "http://c5", 9)));
         yield return new AdminRequest(From, To, Term, 43, 5000, false, new TransferAction(NodeId.None));
-        yield return new AdminRequest(From, To, Term, 43, 5000, true, new MembershipAction(new LearnerPromotion(new NodeId(4))));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new RepairAction(new NodeId(4), Trusts: true));
-        yield return new AdminResponse(From, To, Term, 43, new AdminOutcome(AdminResult.NameOrAddressTaken, new NodeId(2)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, true, new MembershipAction(new LearnerPromotion(N4)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new RepairAction(N4, Trusts: true));
+        yield return new AdminResponse(From, To, Term, 43, new AdminOutcome(AdminResult.NameOrAddressTaken, N2));
         yield return new AdminResponse(From, To, Term, 43,
-            new AdminOutcome(AdminResult.Repairing, new NodeId(2), new RepairStatus(RepairStage.Receiving, 7, 100, 4096)));
+            new AdminOutcome(AdminResult.Repairing, N2, new RepairStatus(RepairStage.Receiving, 7, 100, 4096)));
         yield return new AdminResponse(From, To, Term, 43, Outcome: null);
     }
 
@@ -93,7 +95,7 @@ internal static class FrameSamples
     public static PeerFrame Forward(params string[] commands)
     {
         ForwardedCommand[] forwarded =
-            [.. commands.Select((command, i) => new ForwardedCommand(1000 + (ulong)i, TimeoutMs: 1000, System.Text.Encoding.UTF8.GetBytes(command)))];
+            [.. commands.Select((command, i) => new ForwardedCommand(1000 + (ulong)i, TimeoutMs: 1000, Encoding.UTF8.GetBytes(command)))];
         return ForwardCodec.Encode(new FrameEnvelope(Cluster, From, To, Term), forwarded);
     }
 
@@ -126,10 +128,10 @@ internal static class FrameSamples
     /// <summary>Corrects head and checksum after a change, so that only the change itself is tested.</summary>
     public static void Reseal(byte[] frame, int headLength)
     {
-        System.Buffers.Binary.BinaryPrimitives.WriteUInt32LittleEndian(frame, (uint)frame.Length);
-        System.Buffers.Binary.BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(4), (uint)headLength);
-        System.Buffers.Binary.BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(8), FrameReader.ChecksumOf(frame.AsSpan(0, headLength)));
+        BinaryPrimitives.WriteUInt32LittleEndian(frame, (uint)frame.Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(4), (uint)headLength);
+        BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(8), FrameReader.ChecksumOf(frame.AsSpan(0, headLength)));
     }
 
-    public static int HeadLengthOf(byte[] frame) => (int)System.Buffers.Binary.BinaryPrimitives.ReadUInt32LittleEndian(frame.AsSpan(4));
+    public static int HeadLengthOf(byte[] frame) => (int)BinaryPrimitives.ReadUInt32LittleEndian(frame.AsSpan(4));
 }

@@ -57,7 +57,7 @@ public sealed class CorruptionCheckerTests
     {
         TestCluster cluster = new(3);
         TestNode wrong = cluster.RunUntilLeader() == cluster[1] ? cluster[2] : cluster[1];
-        cluster.Await(cluster.Write(cluster.Leader, "a", "1"));
+        cluster.Commit(cluster.Leader, "a", "1");
         Tampering.Corrupt(cluster, wrong);
 
         cluster.RunUntil(() => wrong.Status.Divergence is not null, "the wrong node is quarantined", limitMs: 10_000);
@@ -67,10 +67,10 @@ public sealed class CorruptionCheckerTests
         DivergenceReport report = wrong.Status.Divergence!;
         Assert.True(report.HasMajority);
         Assert.NotEqual(report.OwnHash, report.OtherHash);
-        Assert.Equal(RefusalReason.Diverged, cluster.Await(wrong.Replica.ConfirmReadAsync(cluster.NowMs + 5000)));
+        Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));
         WriteOutcome refused = cluster.Await(cluster.Write(wrong, "b", "1"));
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Diverged), (refused.Certainty, refused.Reason));
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "b", "1")).Certainty);
+        cluster.Commit(cluster.Leader, "b", "1");
     }
 
     [Fact]
@@ -78,12 +78,12 @@ public sealed class CorruptionCheckerTests
     {
         TestCluster cluster = new(3);
         TestNode wrong = cluster.RunUntilLeader() == cluster[1] ? cluster[2] : cluster[1];
-        cluster.Await(cluster.Write(cluster.Leader, "a", "1"));
+        cluster.Commit(cluster.Leader, "a", "1");
         ValueTask<RefusalReason> waiting = wrong.Replica.WaitForRevisionAsync(5, cluster.NowMs + 60_000);
         Tampering.Corrupt(cluster, wrong);
         cluster.RunUntil(() => wrong.Status.Divergence is not null, "the wrong node is quarantined", limitMs: 10_000);
 
-        cluster.Await(cluster.Write(cluster.Leader, "b", "1"));
+        cluster.Commit(cluster.Leader, "b", "1");
         Assert.Equal(RefusalReason.Diverged, cluster.Await(waiting));
         Assert.Equal(RefusalReason.Diverged, cluster.Await(wrong.Replica.WaitForRevisionAsync(1, cluster.NowMs + 5000)));
         Assert.Null(cluster.Await(wrong.Replica.CaptureAsync()));
@@ -94,20 +94,20 @@ public sealed class CorruptionCheckerTests
     {
         TestCluster cluster = new(3);
         TestNode wrong = cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(wrong, "a", "1"));
+        cluster.Commit(wrong, "a", "1");
         Tampering.Corrupt(cluster, wrong);
 
         cluster.RunUntil(() => wrong.Status.Divergence is not null, "the wrong node is quarantined", limitMs: 10_000);
         Assert.NotEqual(RaftRole.Leader, wrong.Status.Role);
-        cluster.RunUntil(() => cluster.LeaderOrNull is { } leader && leader != wrong, "another leads");
+        cluster.RunUntilReplaced(wrong);
         cluster.Run(20_000);
 
         Assert.NotEqual(wrong, cluster.Leader);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "b", "1")).Certainty);
+        cluster.Commit(cluster.Leader, "b", "1");
 
         // It still votes and replicates: the new leader needs it for a majority.
         cluster.Isolate(cluster.Followers.Single(node => node != wrong));
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "c", "1")).Certainty);
+        cluster.Commit(cluster.Leader, "c", "1");
     }
 
     [Fact]
@@ -115,7 +115,7 @@ public sealed class CorruptionCheckerTests
     {
         TestCluster cluster = new(2);
         TestNode wrong = cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(wrong, "a", "1"));
+        cluster.Commit(wrong, "a", "1");
         Tampering.Corrupt(cluster, wrong);
 
         cluster.RunUntil(() => cluster.Nodes.TrueForAll(node => node.Status.Divergence is { HasMajority: false }), "both stop", limitMs: 10_000);

@@ -37,8 +37,8 @@ public sealed class RepairBesideSnapshotTests
         WholeSnapshot.Deliver(older, wrong);
 
         Assert.Equal(AdminResult.Done, cluster.Await(repair).Result);
-        cluster.RunUntil(() => wrong.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "it catches up");
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, wrong.Replica.View!.Hash);
+        cluster.RunUntilCaughtUp(wrong);
+        cluster.AssertHasLeadersState(wrong);
     }
 
     private static InstallSnapshot Next(TestCluster cluster)

@@ -20,10 +20,10 @@ public sealed class StateRepairTests
         cluster.Run(10_000);
 
         Assert.Equal(report, wrong.Status.Divergence);
-        Assert.Equal(RefusalReason.Diverged, cluster.Await(wrong.Replica.ConfirmReadAsync(cluster.NowMs + 5000)));
+        Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));
         Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Write(wrong, "b", "1")).Reason);
         cluster.Isolate(cluster.Followers.Single(node => node != wrong));
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "c", "1")).Certainty);
+        cluster.Commit(cluster.Leader, "c", "1");
         Assert.NotEqual(wrong, cluster.Leader);
     }
 
@@ -45,7 +45,7 @@ public sealed class StateRepairTests
         // It serves, leads if necessary, and is caught again if it is wrong again.
         Assert.Equal(AdminResult.Done, cluster.Await(cluster.Leader.Replica.TransferLeadershipAsync(wrong.Id, cluster.NowMs + 5000)).Result);
         cluster.RunUntil(() => cluster.LeaderOrNull == wrong, "the repaired node leads");
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(wrong, "b", "1")).Certainty);
+        cluster.Commit(wrong, "b", "1");
         Tampering.Quarantine(cluster, wrong);
     }
 
@@ -146,7 +146,7 @@ public sealed class StateRepairTests
         cluster.Isolate(other);
         for (int i = 0; i < 300; i++)
         {
-            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, $"during{i}", "y")).Certainty);
+            cluster.Commit(leader, $"during{i}", "y");
         }
 
         Assert.True(wrong.Status.AppliedIndex < wrong.Status.CommitIndex);
@@ -154,7 +154,7 @@ public sealed class StateRepairTests
         Assert.Equal(AdminResult.Done, cluster.Await(repair).Result);
         Assert.True(wrong.Status.Repair.Index < wrong.Status.CommitIndex);
         cluster.Run(1000);
-        Assert.Equal("y", TestCluster.Get(wrong, "during299"));
+        Assert.Equal("y", wrong.Get("during299"));
         cluster.Heal();
         AssertRight(cluster, wrong);
     }
@@ -169,7 +169,7 @@ public sealed class StateRepairTests
         string value = new('v', 200_000);
         for (int i = 0; i < 400; i++)
         {
-            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, $"large{i % 3}", value)).Certainty);
+            cluster.Commit(cluster.Leader, $"large{i % 3}", value);
         }
 
         Assert.InRange(wrong.Replica.Core.UnappliedBytes, 60L << 20, 68L << 20);
@@ -189,13 +189,13 @@ public sealed class StateRepairTests
         cluster.RunUntil(() => chunks > 3, "some chunks came");
 
         leader.Kill();
-        cluster.RunUntil(() => cluster.LeaderOrNull is { } next && next != leader, "another leads");
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "next", "1")).Certainty);
+        cluster.RunUntilReplaced(leader);
+        cluster.Commit(cluster.Leader, "next", "1");
 
         Assert.Equal(AdminResult.Done, cluster.Await(repair).Result);
         leader.Start();
         AssertRight(cluster, wrong);
-        Assert.Equal("1", TestCluster.Get(wrong, "next"));
+        Assert.Equal("1", wrong.Get("next"));
     }
 
     [Fact]
@@ -206,7 +206,7 @@ public sealed class StateRepairTests
         leader.IsWorkerStalled = true;
         ValueTask<AdminOutcome> repair = wrong.Replica.RepairAsync(wrong.Id, trusts: false, cluster.NowMs + 120_000);
         cluster.Run(1000);
-        cluster.Await(cluster.Write(leader, "meanwhile", "1"));
+        cluster.Commit(leader, "meanwhile", "1");
         long keptBackAt = wrong.Status.AppliedIndex;
         cluster.RunUntil(() => wrong.Status.AppliedIndex > keptBackAt, "it begins again", limitMs: 40_000);
 
@@ -226,7 +226,7 @@ public sealed class StateRepairTests
         long before = wrong.Status.SnapshotIndex;
         for (int i = 0; wrong.Status.SnapshotIndex == before; i++)
         {
-            cluster.Await(cluster.Write(cluster.Leader, $"k{i}", new string('v', 5000)));
+            cluster.Commit(cluster.Leader, $"k{i}", new string('v', 5000));
         }
 
         cluster.Filter = null;
@@ -247,7 +247,7 @@ public sealed class StateRepairTests
         long before = wrong.Replica.Counters.SnapshotsTaken;
         for (int i = 0; i < 100; i++)
         {
-            cluster.Await(cluster.Write(cluster.Leader, $"k{i}", new string('v', 5000)));
+            cluster.Commit(cluster.Leader, $"k{i}", new string('v', 5000));
         }
 
         cluster.RunUntil(() => wrong.Replica.Counters.SnapshotsInstalled > 0, "it takes the leader's snapshot");
@@ -264,7 +264,7 @@ public sealed class StateRepairTests
         TestCluster cluster = new(2);
         TestNode wrong = cluster.RunUntilLeader();
         TestNode right = cluster.Followers.Single();
-        cluster.Await(cluster.Write(wrong, "a", "1"));
+        cluster.Commit(wrong, "a", "1");
         Tampering.Corrupt(cluster, wrong);
         cluster.RunUntil(() => cluster.Nodes.TrueForAll(node => node.Status.Divergence is not null && Tampering.IsMarked(node)), "both stop", limitMs: 10_000);
         Assert.Equal(AdminResult.TimedOut, Repair(cluster, wrong, wrong).Result);
@@ -281,7 +281,7 @@ public sealed class StateRepairTests
         Assert.False(Tampering.IsMarked(right));
         cluster.RunUntil(() => cluster.LeaderOrNull == right, "the trusted node leads");
         Assert.Equal(AdminResult.Done, Repair(cluster, right, wrong).Result);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(right, "b", "1")).Certainty);
+        cluster.Commit(right, "b", "1");
         AssertRight(cluster, wrong);
     }
 
@@ -332,11 +332,8 @@ public sealed class StateRepairTests
         Assert.True(marked > 10, $"{marked} crashes before the end are too few to have met every step");
     }
 
-    private static NodeOptions Small(NodeOptions options, long snapshotLogBytes) => new()
+    private static NodeOptions Small(NodeOptions options, long snapshotLogBytes) => options with
     {
-        Cluster = options.Cluster,
-        Raft = options.Raft,
-        LogReserveBytes = options.LogReserveBytes,
         SnapshotLogBytes = snapshotLogBytes,
         SnapshotChunkBytes = 16 << 10,
     };
@@ -352,10 +349,10 @@ public sealed class StateRepairTests
     {
         TestCluster cluster = new(nodes, options => Small(options, snapshotLogBytes));
         wrong = Follower(cluster);
-        cluster.Await(cluster.Write(cluster.Leader, "a", "1"));
+        cluster.Commit(cluster.Leader, "a", "1");
         for (int i = 0; i < largeValues; i++)
         {
-            cluster.Await(cluster.Write(cluster.Leader, $"large{i}", NodeSnapshotTests.ValueOf(i, 20_000)));
+            cluster.Commit(cluster.Leader, $"large{i}", NodeSnapshotTests.ValueOf(i, 20_000));
         }
 
         Tampering.Quarantine(cluster, wrong);
@@ -369,13 +366,13 @@ public sealed class StateRepairTests
     private static void AssertRight(TestCluster cluster, TestNode wrong)
     {
         cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(cluster.Leader, "after", "2"));
+        cluster.Commit(cluster.Leader, "after", "2");
         cluster.Run(3000);
         Assert.All(cluster.Nodes, node => Assert.Null(node.Status.Divergence));
         Assert.All(cluster.Nodes, node => Assert.Equal(
             (cluster.Leader.Replica.View!.AppliedIndex, cluster.Leader.Replica.View!.Hash), (node.Replica.View!.AppliedIndex, node.Replica.View!.Hash)));
-        Assert.Equal(("1", "x", "2"), (TestCluster.Get(wrong, "a") ?? "1", TestCluster.Get(wrong, "corrupted"), TestCluster.Get(wrong, "after")));
+        Assert.Equal(("1", "x", "2"), (wrong.Get("a") ?? "1", wrong.Get("corrupted"), wrong.Get("after")));
         Assert.False(Tampering.IsMarked(wrong));
-        Assert.Equal(RefusalReason.None, cluster.Await(wrong.Replica.ConfirmReadAsync(cluster.NowMs + 5000)));
+        Assert.Equal(RefusalReason.None, cluster.Await(cluster.Read(wrong)));
     }
 }

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Codec;
@@ -12,7 +13,7 @@ public sealed class FrameFuzzTests
     public void Frames_AnyBytes_AreDecodedOrRefused()
     {
         FrameDecoder decoder = FrameSamples.Decoder;
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             11,
             FrameSamples.Frames(),
             bytes =>
@@ -20,21 +21,17 @@ public sealed class FrameFuzzTests
                 PeerChannel channel = bytes.Length > 12 && FrameKinds.ChannelOf((FrameKind)bytes[12]) is { } home ? home : PeerChannel.Control;
                 return decoder.TryDecode(FrameSamples.From, channel, bytes, out Message? message) ?? "decoded " + message!.GetType().Name;
             },
-            Reseal).Run();
-
-        Assert.True(places.Count >= 20, string.Join('\n', places));
+            Reseal).Run(minPaths: 20);
     }
 
     [Fact]
     public void BootstrapMessages_AnyBytes_AreDecodedOrRefused()
     {
         BootstrapProtocol protocol = new("n1", FrameSamples.Members, null, () => 7);
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             12,
             [BootstrapCodec.Encode(protocol.StatusFor("n2"))],
-            bytes => BootstrapCodec.TryDecode(bytes, out string? error) is null ? error! : "decoded").Run();
-
-        Assert.True(places.Count >= 3, string.Join('\n', places));
+            bytes => BootstrapCodec.TryDecode(bytes, out string? error) is null ? error! : "decoded").Run(minPaths: 3);
     }
 
     private static byte[] Reseal(byte[] frame)
@@ -44,7 +41,7 @@ public sealed class FrameFuzzTests
             return frame;
         }
 
-        uint head = System.Buffers.Binary.BinaryPrimitives.ReadUInt32LittleEndian(frame.AsSpan(4));
+        uint head = BinaryPrimitives.ReadUInt32LittleEndian(frame.AsSpan(4));
         FrameSamples.Reseal(frame, head >= PeerFrames.HeaderBytes && head <= frame.Length ? (int)head : frame.Length);
         return frame;
     }

@@ -9,11 +9,11 @@ public sealed class HandshakeRulesTests
 {
     private static readonly Configuration Members = new(
     [
-        new Member(new NodeId(1), "n1", "a:1", ""), new Member(new NodeId(2), "n2", "b:1", ""), new Member(new NodeId(3), "n3", "c:1", ""),
+        new Member(N1, "n1", "a:1", ""), new Member(N2, "n2", "b:1", ""), new Member(N3, "n3", "c:1", ""),
     ]);
 
-    private static readonly PeerIdentity One = new(new ClusterId(77), new NodeId(1), "n1", "http://one", "a:1");
-    private static readonly PeerIdentity Two = new(new ClusterId(77), new NodeId(2), "n2", "http://two", "b:1");
+    private static readonly PeerIdentity One = new(new ClusterId(77), N1, "n1", "http://one", "a:1");
+    private static readonly PeerIdentity Two = new(new ClusterId(77), N2, "n2", "http://two", "b:1");
 
     [Theory]
     [InlineData(PeerChannel.Control)]
@@ -21,7 +21,7 @@ public sealed class HandshakeRulesTests
     [InlineData(PeerChannel.Snapshot)]
     public void Request_ToTheRightMember_IsAccepted(PeerChannel channel)
     {
-        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, channel);
+        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(N2)!, channel);
 
         HandshakeResponse response = HandshakeRules.Respond(request, Two, Members);
 
@@ -52,7 +52,7 @@ public sealed class HandshakeRulesTests
     [MemberData(nameof(Misfits))]
     public void Request_Wrong_IsRefusedWithReason(string refusal, string misfit)
     {
-        HandshakeRequest request = Spoil(HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk), misfit);
+        HandshakeRequest request = Spoil(HandshakeRules.CreateRequest(One, Members.Find(N2)!, PeerChannel.Bulk), misfit);
 
         HandshakeResponse response = HandshakeRules.Respond(request, Two, Members);
 
@@ -67,8 +67,8 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Request_OfANewMemberNotKnownYet_IsAccepted()
     {
-        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(4), "n4", "", "d:1"),
-            Members.Find(new NodeId(2))!, PeerChannel.Control);
+        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), N4, "n4", "", "d:1"),
+            Members.Find(N2)!, PeerChannel.Control);
 
         HandshakeRules.CheckResponse(HandshakeRules.Respond(request, Two, Members), request);
         Assert.Equal("d:1", request.PeerAddress);
@@ -77,9 +77,9 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Request_OfARemovedMember_IsRefusedAsRemoved()
     {
-        Configuration without = new([.. Members.Voters.Take(2)], [], [], new NodeId(4));
-        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), new NodeId(3), "n3", "", "c:1"),
-            Members.Find(new NodeId(2))!, PeerChannel.Control);
+        Configuration without = new([.. Members.Voters.Take(2)], [], [], N4);
+        HandshakeRequest request = HandshakeRules.CreateRequest(new PeerIdentity(new ClusterId(77), N3, "n3", "", "c:1"),
+            Members.Find(N2)!, PeerChannel.Control);
 
         Assert.Equal(HandshakeRefusal.Removed, HandshakeRules.Respond(request, Two, without).Refusal);
     }
@@ -87,7 +87,7 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Request_OfAMemberWhileForming_IsAskedToRetry()
     {
-        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Bulk);
+        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(N2)!, PeerChannel.Bulk);
 
         Assert.Equal(HandshakeRefusal.Forming, HandshakeRules.Respond(request, Two with { Cluster = ClusterId.None, Id = NodeId.None }, members: null).Refusal);
     }
@@ -105,7 +105,7 @@ public sealed class HandshakeRulesTests
     [Fact]
     public void Versions_NeighbouringReleases_UseTheLowerOne()
     {
-        HandshakeRequest newer = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Control) with
+        HandshakeRequest newer = HandshakeRules.CreateRequest(One, Members.Find(N2)!, PeerChannel.Control) with
         {
             MaxVersion = HandshakeRules.MaxVersion + 1,
             MinVersion = HandshakeRules.MaxVersion,
@@ -124,7 +124,7 @@ public sealed class HandshakeRulesTests
     [InlineData("version")]
     public void Response_FromAnotherNode_IsRefused(string misfit)
     {
-        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(new NodeId(2))!, PeerChannel.Control);
+        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(N2)!, PeerChannel.Control);
         HandshakeResponse response = HandshakeRules.Respond(request, Two, Members);
         HandshakeResponse other = misfit switch
         {

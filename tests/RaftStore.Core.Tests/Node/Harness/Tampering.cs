@@ -24,7 +24,7 @@ internal static class Tampering
         object state = typeof(KvStore).GetField("_state", Hidden)!.GetValue(node.Replica.Store)!;
         PropertyInfo revision = state.GetType().GetProperty("Revision", Hidden)!;
         revision.SetValue(state, (long)revision.GetValue(state)! + 1);
-        cluster.Await(cluster.Write(cluster.Nodes.First(other => other.Status.Role == RaftRole.Leader), "corrupted", "x"));
+        cluster.Commit(cluster.Nodes.First(other => other.Status.Role == RaftRole.Leader), "corrupted", "x");
     }
 
     /// <summary>Flips a bit in the first key's value in memory, without updating any hash.</summary>

@@ -1,7 +1,5 @@
 using System.Text;
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage.Wal;
@@ -65,15 +63,22 @@ internal sealed class TestCluster
 
     public static byte[] Put(string key, string value) => PutCommand.Encode(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
 
-    public static string? Get(TestNode node, string key)
-    {
-        KvView view = node.Replica.View!;
-        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out KvItem item) ? Encoding.UTF8.GetString(item.Value.Span) : null;
-    }
-
     /// <summary>Starts a write with the usual timeout.</summary>
     public ValueTask<WriteOutcome> Write(TestNode node, string key, string value, int timeoutMs = WriteTimeoutMs)
         => node.Replica.WriteAsync(Put(key, value), NowMs + timeoutMs);
+
+    /// <summary>Writes a key, and runs the cluster until the write is applied.</summary>
+    public void Commit(TestNode node, string key, string value, int timeoutMs = WriteTimeoutMs) =>
+        Assert.Equal(WriteCertainty.Applied, Await(Write(node, key, value, timeoutMs)).Certainty);
+
+    /// <summary>Begins a linearizable read.</summary>
+    public ValueTask<RefusalReason> Read(TestNode node) => node.Replica.ConfirmReadAsync(NowMs + WriteTimeoutMs);
+
+    public void RunUntilCaughtUp(TestNode node) => RunUntil(() => node.Status.AppliedIndex == Leader.Status.AppliedIndex, $"node {node.Id} has caught up");
+
+    public void RunUntilReplaced(TestNode leader) => RunUntil(() => LeaderOrNull is { } next && next != leader, "another leader");
+
+    public void AssertHasLeadersState(TestNode node) => Assert.Equal(Leader.Replica.View!.Hash, node.Replica.View!.Hash);
 
     public bool Send(NodeId from, NodeId to, PeerChannel channel, PeerFrame frame)
     {

@@ -1,3 +1,6 @@
+using System.Text;
+using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
 using RaftStore.Raft;
@@ -9,22 +12,15 @@ using RaftStore.Storage.Wal;
 namespace RaftStore.Node.Tests.Harness;
 
 /// <summary>One machine: a disk, and the node while it runs.</summary>
-internal sealed class TestNode : IPeerTransport
+internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
 {
     private const string Directory = "data";
 
-    private readonly TestCluster _cluster;
     private WriteAheadLog? _log;
     private uint _starts;
     private long _wakeMs;
 
-    public TestNode(TestCluster cluster, NodeId id)
-    {
-        _cluster = cluster;
-        Id = id;
-    }
-
-    public NodeId Id { get; }
+    public NodeId Id { get; } = id;
 
     /// <summary>The members right after it was added; null to start with the initial members.</summary>
     public Configuration? JoinedWith { get; init; }
@@ -57,6 +53,13 @@ internal sealed class TestNode : IPeerTransport
 
     public NodeStatus Status => Replica.Status;
 
+    /// <summary>The value of a key in this node's own state; null if it has none.</summary>
+    public string? Get(string key)
+    {
+        KvView view = Replica.View!;
+        return view.TryGet(Encoding.UTF8.GetBytes(key), view.Revision, out KvItem item) ? Encoding.UTF8.GetString(item.Value.Span) : null;
+    }
+
     /// <summary>Starts it from what its disk holds.</summary>
     public void Start()
     {
@@ -65,16 +68,16 @@ internal sealed class TestNode : IPeerTransport
         using DataDirectory directory = DataDirectory.Open(Disk, Directory);
         if (directory.Identity is null)
         {
-            Configuration members = JoinedWith ?? _cluster.InitialMembers;
+            Configuration members = JoinedWith ?? cluster.InitialMembers;
             directory.WriteIdentity(
                 new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, members) { Instance = members.Find(Id)?.Instance ?? 0 });
         }
 
-        RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, directory.Identity!, _cluster.Wal, _cluster.NowMs, () => (_cluster.NowMs * 1000)
+        RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, directory.Identity!, cluster.Wal, cluster.NowMs, () => (cluster.NowMs * 1000)
             + ((Replica.Store?.Steps ?? 0) * UsPerStep));
         _log = recovered.Log;
         Log = recovered.Start.Log;
-        Replica = new Replica(_cluster.OptionsFor(Id, _starts), recovered.Start, this);
+        Replica = new Replica(cluster.OptionsFor(Id, _starts), recovered.Start, this);
     }
 
     /// <summary>Kills it. Its disk keeps everything written.</summary>
@@ -82,10 +85,10 @@ internal sealed class TestNode : IPeerTransport
     {
         _log!.Dispose();
         _log = null;
-        _cluster.ConnectionsLost(Id);
+        cluster.ConnectionsLost(Id);
     }
 
-    public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) => _cluster.Send(Id, to, channel, frame);
+    public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) => cluster.Send(Id, to, channel, frame);
 
     /// <summary>The last configuration that the node gave its transport; null if it has not changed.</summary>
     public Configuration? Followed { get; private set; }
@@ -102,11 +105,11 @@ internal sealed class TestNode : IPeerTransport
         }
 
         bool worked = false;
-        if (_cluster.NowMs >= _wakeMs || Replica.HasWork || Replica.WaitForInput(timeoutMs: 0))
+        if (cluster.NowMs >= _wakeMs || Replica.HasWork || Replica.WaitForInput(timeoutMs: 0))
         {
             Iterations++;
-            worked = Replica.RunOnce(_cluster.NowMs);
-            _wakeMs = MaxSleepMs > 0 ? Math.Min(Replica.PlanSleep(), _cluster.NowMs + MaxSleepMs) : 0;
+            worked = Replica.RunOnce(cluster.NowMs);
+            _wakeMs = MaxSleepMs > 0 ? Math.Min(Replica.PlanSleep(), cluster.NowMs + MaxSleepMs) : 0;
         }
 
         if (!IsDiskStalled && Log.HasWork)
@@ -121,7 +124,7 @@ internal sealed class TestNode : IPeerTransport
 
         if (!IsWorkerStalled && Replica.SnapshotWorker.HasWork)
         {
-            Replica.SnapshotWorker.RunOnce(_cluster.NowMs);
+            Replica.SnapshotWorker.RunOnce(cluster.NowMs);
             worked = true;
         }
 

@@ -86,7 +86,7 @@ public sealed class ClockProposerTests
 
     private static long WriteAndReadTime(TestCluster cluster, TestNode node)
     {
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "k", "v")).Certainty);
+        cluster.Commit(node, "k", "v");
         using KvReader reader = node.Replica.OpenReader()!;
         Assert.True(reader.TryGet("k"u8, reader.View.Revision, int.MaxValue, out _, out _, out Attribution attribution));
         return attribution.TimeMs;

@@ -57,7 +57,7 @@ public sealed class NodeHistoryTests
     {
         TestCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(node, "a", "1"));
+        cluster.Commit(node, "a", "1");
         Assert.Equal(KvStatus.FutureRevision, Compact(3));
         Assert.Equal(KvStatus.Done, Compact(2));
         Assert.Equal(KvStatus.AlreadyCompacted, Compact(2));
@@ -72,7 +72,7 @@ public sealed class NodeHistoryTests
         TestCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         WriteMany(cluster, node, 1_500);
-        cluster.Await(node.Replica.WriteAsync(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyAge")!, 600_000)]), cluster.NowMs + 1000));
+        cluster.Await(node.Replica.WriteAsync(StoreWriting.Setting("historyAge", 600_000), cluster.NowMs + 1000));
         cluster.Run(60_000);
         Assert.Equal(0, node.Replica.View!.CompactedRevision);
         Assert.InRange(node.Status.AppliedIndex, 1_500, 1_500 + 3);

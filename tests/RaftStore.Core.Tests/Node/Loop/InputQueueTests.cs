@@ -9,7 +9,7 @@ public sealed class InputQueueTests
     private readonly InputQueue _queue = new(new NodeOptions
     {
         Cluster = new ClusterId(1),
-        Raft = new RaftOptions { Id = new NodeId(1), Seed = 1 },
+        Raft = new RaftOptions { Id = N1, Seed = 1 },
         MaxWaiters = 2,
         MaxInputBytes = 100,
     });
@@ -77,7 +77,7 @@ public sealed class InputQueueTests
     public void TryAdd_TooManyControlRequests_IsRefused()
     {
         int taken = 0;
-        while (_queue.TryAdd(new ClusterStatusInput(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), 0)))
+        while (_queue.TryAddControlRequest(new ClusterStatusInput(new(TaskCreationOptions.RunContinuationsAsynchronously), 0)))
         {
             taken++;
         }

@@ -1,6 +1,5 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Tests.Harness;
-using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Tests.Loop;
@@ -29,7 +28,7 @@ public sealed class InputRouterTests
         InputRouter routes = new(_node.Replica.Core);
         long term = _node.Replica.Core.Term + 5;
 
-        routes.Dispatch(new Heartbeat(new NodeId(2), new NodeId(1), term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, CommitAtEcho: 0));
+        routes.Dispatch(new Heartbeat(N2, N1, term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, CommitAtEcho: 0));
 
         Assert.Equal(term, _node.Replica.Core.Term);
     }

@@ -26,11 +26,11 @@ public sealed class LeaderlessTimerTests
         ValueTask<AdminOutcome> change = cut.Replica.ChangeMembershipAsync(new MemberRemoval(cluster.Followers[0].Id, Force: false), cluster.NowMs + 60_000);
         Assert.Equal(AdminResult.NoLeader, cluster.Await(change).Result);
         Assert.InRange(cluster.NowMs - begun, 0, 200);
-        Assert.Equal(0, cut.Replica.Counters.Waiters);
+        Assert.Equal(0, cut.Replica.Waiters);
 
         cluster.Heal();
         cluster.RunUntil(() => !cut.Status.Leader.IsNone, "it hears the leader");
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cut, "a", "3")).Certainty);
-        Assert.Equal(RefusalReason.None, cluster.Await(cut.Replica.ConfirmReadAsync(cluster.NowMs + 5000)));
+        cluster.Commit(cut, "a", "3");
+        Assert.Equal(RefusalReason.None, cluster.Await(cluster.Read(cut)));
     }
 }

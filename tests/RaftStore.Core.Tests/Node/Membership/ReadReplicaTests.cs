@@ -36,24 +36,24 @@ public sealed class ReadReplicaTests
         });
         TestNode leader = cluster.RunUntilLeader();
         TestNode replica = Join(cluster);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(replica, "k", "forwarded")).Certainty);
+        cluster.Commit(replica, "k", "forwarded");
         replica.IsPaused = isFrozen;
         replica.Replica.ReportMemory(!isFrozen);
         cluster.Run(1500);
 
         while (leader.Status.SnapshotIndex == 0)
         {
-            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "k", new string('v', 4000))).Certainty);
+            cluster.Commit(leader, "k", new string('v', 4000));
         }
 
-        Assert.Equal("forwarded", TestCluster.Get(replica, "k"));
-        cluster.Await(cluster.Write(leader, "k", "last"));
+        Assert.Equal("forwarded", replica.Get("k"));
+        cluster.Commit(leader, "k", "last");
         replica.IsPaused = false;
         replica.Replica.ReportMemory(false);
         cluster.RunUntil(() => replica.Status.AppliedIndex == leader.Status.AppliedIndex, "the replica has caught up");
-        Assert.Equal(RefusalReason.None, cluster.Await(replica.Replica.ConfirmReadAsync(cluster.NowMs + 5000)));
+        Assert.Equal(RefusalReason.None, cluster.Await(cluster.Read(replica)));
         Assert.Equal(("last", 1, 1 << 30),
-            (TestCluster.Get(replica, "k"), replica.Replica.Counters.SnapshotsInstalled, leader.Replica.View!.Limits.MemoryQuotaBytes));
+            (replica.Get("k"), replica.Replica.Counters.SnapshotsInstalled, leader.Replica.View!.Limits.MemoryQuotaBytes));
     }
 
     private static TestNode Join(TestCluster cluster)
@@ -65,7 +65,7 @@ public sealed class ReadReplicaTests
         TestNode replica = new(cluster, id) { JoinedWith = cluster.Leader.Status.Configuration };
         cluster.Nodes.Add(replica);
         replica.Start();
-        cluster.RunUntil(() => replica.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the replica has caught up");
+        cluster.RunUntilCaughtUp(replica);
         return replica;
     }
 }

@@ -120,7 +120,7 @@ public sealed class SmallMemberTests
     private TestNode Join(bool autoPromote)
     {
         Assert.Equal(AdminResult.Done, Change(_cluster.Leader, new LearnerAddition("n4", "peer4:1", "", autoPromote, NodeId.None, Instance: 4)));
-        TestNode learner = new(_cluster, new NodeId(4)) { JoinedWith = _cluster.Leader.Status.Configuration };
+        TestNode learner = new(_cluster, N4) { JoinedWith = _cluster.Leader.Status.Configuration };
         _cluster.Nodes.Add(learner);
         learner.Start();
         _cluster.RunUntil(() => _cluster.Leader.Replica.Core.Progress.Any(member => member.IsCaughtUp), "the learner has caught up");

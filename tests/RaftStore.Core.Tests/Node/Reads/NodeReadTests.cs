@@ -14,11 +14,11 @@ public sealed class NodeReadTests
         cluster.RunUntilLeader();
         for (int i = 0; i < 5; i++)
         {
-            cluster.Await(cluster.Write(cluster.Nodes[i % 3], "a", $"{i}"));
+            cluster.Commit(cluster.Nodes[i % 3], "a", $"{i}");
             foreach (TestNode node in cluster.Nodes)
             {
                 Assert.Equal(RefusalReason.None, cluster.Await(Confirm(cluster, node)));
-                Assert.Equal($"{i}", TestCluster.Get(node, "a"));
+                Assert.Equal($"{i}", node.Get("a"));
             }
         }
     }
@@ -30,16 +30,16 @@ public sealed class NodeReadTests
         cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, to, channel, _) => to != follower.Id || channel != PeerChannel.Bulk;
-        cluster.Await(cluster.Write(cluster.Leader, "a", "1"));
+        cluster.Commit(cluster.Leader, "a", "1");
 
         ValueTask<RefusalReason> read = Confirm(cluster, follower);
         cluster.Run(300);
         Assert.False(read.IsCompleted);
-        Assert.Null(TestCluster.Get(follower, "a"));
+        Assert.Null(follower.Get("a"));
 
         cluster.Filter = null;
         Assert.Equal(RefusalReason.None, cluster.Await(read));
-        Assert.Equal("1", TestCluster.Get(follower, "a"));
+        Assert.Equal("1", follower.Get("a"));
     }
 
     [Fact]
@@ -101,7 +101,7 @@ public sealed class NodeReadTests
             revision => follower.Replica.WaitForRevisionAsync(revision, cluster.NowMs + 20_000))];
         for (int i = 0; i < 3; i++)
         {
-            cluster.Await(cluster.Write(cluster.Leader, "a", $"{i}"));
+            cluster.Commit(cluster.Leader, "a", $"{i}");
         }
 
         cluster.Run(300);
@@ -116,7 +116,7 @@ public sealed class NodeReadTests
         Assert.False(waits[3].IsCompleted);
         Assert.Equal(RefusalReason.TimedOut, cluster.Await(waits[3]));
         Assert.Equal(RefusalReason.None, TestCluster.Result(follower.Replica.WaitForRevisionAsync(4, cluster.NowMs)));
-        Assert.Equal(0, follower.Replica.Counters.Waiters);
+        Assert.Equal(0, follower.Replica.Waiters);
     }
 
     [Fact]
@@ -159,7 +159,7 @@ public sealed class NodeReadTests
 
         cluster.Run(3000);
         Assert.Equal(RefusalReason.NoLeader, cluster.Await(leader.Replica.ConfirmReadAsync(cluster.NowMs + 400)));
-        Assert.Equal(0, leader.Replica.Counters.Waiters);
+        Assert.Equal(0, leader.Replica.Waiters);
     }
 
     [Fact]
@@ -167,18 +167,18 @@ public sealed class NodeReadTests
     {
         TestCluster cluster = new(3);
         TestNode old = cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(old, "a", "old"));
+        cluster.Commit(old, "a", "old");
         cluster.Isolate(old);
         ValueTask<RefusalReason> early = old.Replica.ConfirmReadAsync(cluster.NowMs + 20_000);
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != old, "another leader");
-        cluster.Await(cluster.Write(cluster.Leader, "a", "new"));
+        cluster.RunUntilReplaced(old);
+        cluster.Commit(cluster.Leader, "a", "new");
         Assert.False(early.IsCompleted);
         ValueTask<RefusalReason> late = old.Replica.ConfirmReadAsync(cluster.NowMs + 20_000);
 
         cluster.Heal();
 
         Assert.Equal(RefusalReason.None, cluster.Await(late));
-        Assert.Equal("new", TestCluster.Get(old, "a"));
+        Assert.Equal("new", old.Get("a"));
         Assert.Equal(RefusalReason.None, cluster.Await(early));
     }
 
@@ -236,7 +236,7 @@ public sealed class NodeReadTests
     {
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(leader, "a", "1"));
+        cluster.Commit(leader, "a", "1");
         cluster.Run(300);
 
         ClusterView view = cluster.Await(cluster.Followers[0].Replica.DescribeClusterAsync(cluster.NowMs + TimeoutMs));

@@ -22,7 +22,7 @@ public sealed class NodeRecoveryTests
         TestNode leader = cluster.RunUntilLeader();
         for (int i = 0; i < 40; i++)
         {
-            cluster.Await(cluster.Write(leader, $"k{i}", "v"));
+            cluster.Commit(leader, $"k{i}", "v");
         }
 
         string hash = leader.Replica.View!.Hash;
@@ -35,7 +35,7 @@ public sealed class NodeRecoveryTests
         Assert.Equal(leader.Replica.View!.AppliedIndex, leader.Replica.Core.AppliedIndex);
         Assert.Equal(leader.Replica.Core.CommitIndex, leader.Replica.Core.AppliedIndex);
         cluster.RunUntil(() => leader.Replica.View!.AppliedIndex > applied, "the node that started again has caught up");
-        cluster.Await(cluster.Write(leader, "k0", "v"));
+        cluster.Commit(leader, "k0", "v");
         Assert.NotEqual(hash, leader.Replica.View!.Hash);
     }
 
@@ -44,8 +44,8 @@ public sealed class NodeRecoveryTests
     public void Replay_LongLog_KnowsMembersAndTimeAtItsBase()
     {
         MemoryFileSystem disk = new();
-        Configuration initialMembers = new([new Member(new NodeId(1), "n1", "h:1", "u")]);
-        Configuration grown = new([.. initialMembers.Voters, new Member(new NodeId(2), "n2", "h:2", "u")]);
+        Configuration initialMembers = new([new Member(N1, "n1", "h:1", "u")]);
+        Configuration grown = new([.. initialMembers.Voters, new Member(N2, "n2", "h:2", "u")]);
         ReadOnlyMemory<byte> put = PutCommand.Encode("a"u8, new byte[60]);
         EntryBatch[] batches =
         [
@@ -74,7 +74,7 @@ public sealed class NodeRecoveryTests
         MemoryFileSystem disk = new();
         disk.CreateDirectory("data");
         SnapshotStore snapshots = SnapshotStore.Open(disk, "data/snapshots", new ClusterId(77));
-        Configuration members = new([new Member(new NodeId(1), "n1", "h:1", "u")]);
+        Configuration members = new([new Member(N1, "n1", "h:1", "u")]);
         using (SnapshotFileWriter writer = snapshots.Create(new SnapshotMetadata(new EntryId(42, 3), 777, members, LengthBytes: 0)))
         {
             BuffersExtensions.Write(writer, new byte[500]);

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
@@ -23,7 +24,7 @@ public sealed class QuorumLossRecoveryTests
         cluster.RunUntilLeader();
         for (int i = 1; i <= 30; i++)
         {
-            cluster.Await(cluster.Write(cluster.Leader, "a", $"{i}"));
+            cluster.Commit(cluster.Leader, "a", $"{i}");
         }
 
         cluster.Run(1000);
@@ -53,7 +54,7 @@ public sealed class QuorumLossRecoveryTests
     {
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(leader, "a", "acknowledged"));
+        cluster.Commit(leader, "a", "acknowledged");
         cluster.Isolate(leader);
         ValueTask<WriteOutcome> write = cluster.Write(leader, "a", "never acknowledged");
         cluster.Run(200);
@@ -72,11 +73,11 @@ public sealed class QuorumLossRecoveryTests
     {
         MemoryFileSystem disk = new();
         ClusterId id = new(7);
-        Member initial = new(new NodeId(1), "n1", "127.0.0.1:7501", "");
+        Member initial = new(N1, "n1", "127.0.0.1:7501", "");
         using DataDirectory directory = DataDirectory.Open(disk, "grown");
         directory.WriteIdentity(new NodeIdentity(id, initial.Id, initial.Name, BootstrapPhase.Formed, new Configuration([initial])));
-        Configuration grown = new([initial, new Member(new NodeId(2), "n2", "127.0.0.1:7502", "")], [],
-            [new Member(new NodeId(3), "n3", "127.0.0.1:7503", "")], NodeId.None);
+        Configuration grown = new([initial, new Member(N2, "n2", "127.0.0.1:7502", "")], [],
+            [new Member(N3, "n3", "127.0.0.1:7503", "")], NodeId.None);
         using (WriteAheadLog log = WriteAheadLog.Open(disk, directory.WalPath, id, new WalOptions { SegmentBytes = 64 << 10 }, EntryId.Zero, out _))
         {
             EntryBatch[] batches =
@@ -110,6 +111,6 @@ public sealed class QuorumLossRecoveryTests
         using IFile file = disk.Open(path, FileOpenMode.Read);
         byte[] bytes = new byte[file.LengthBytes];
         file.Read(0, bytes);
-        return $"{path} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(bytes))}";
+        return $"{path} {Convert.ToHexString(SHA256.HashData(bytes))}";
     })];
 }

@@ -25,7 +25,7 @@ public sealed class RestoredClusterTests
 
         using DataDirectory directory = DataDirectory.Open(disk, Path);
         NodeIdentity identity = directory.Identity!;
-        Assert.Equal((plan.Cluster, new NodeId(1), "r1", BootstrapPhase.Formed), (identity.Cluster, identity.Node, identity.Name, identity.State));
+        Assert.Equal((plan.Cluster, N1, "r1", BootstrapPhase.Formed), (identity.Cluster, identity.Node, identity.Name, identity.State));
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, new WalOptions(), nowMs: 0, () => 0);
         using WriteAheadLog log = recovered.Log;
         KvView view = recovered.Start.Store.Current;

@@ -22,7 +22,7 @@ public sealed class ChangeSignalTests
         Assert.False(waiting.IsCompleted);
 
         isEventLoop.Value = true;
-        cluster.Await(cluster.Write(node, "a", "1"));
+        cluster.Commit(node, "a", "1");
         isEventLoop.Value = false;
 
         Assert.True(await waiting.WaitAsync(Deadline));

@@ -47,7 +47,7 @@ public sealed class HookTests
         cluster.Await(leader.Replica.WriteAsync(new AuthChange(0, IsEnabled: false) { Puts = [ada] }.Encode(), cluster.NowMs + 60_000));
         for (int i = 0; i < 30; i++)
         {
-            cluster.Await(cluster.Write(leader, $"k{i}", "1"));
+            cluster.Commit(leader, $"k{i}", "1");
         }
 
         ReadOnlyMemory<byte> delete = Guards.As(ada.Number, DeleteRangeCommand.Encode(KeyRange.From(default)));

@@ -65,7 +65,7 @@ public sealed class MemoryTests
         TestNode node = cluster.RunUntilLeader();
         for (int i = 0; i < 50; i++)
         {
-            cluster.Await(cluster.Write(node, $"k{i}", "v"));
+            cluster.Commit(node, $"k{i}", "v");
         }
 
         cluster.Run(100);

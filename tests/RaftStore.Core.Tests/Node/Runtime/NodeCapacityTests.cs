@@ -1,3 +1,4 @@
+using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
@@ -17,14 +18,13 @@ public sealed class NodeCapacityTests
         cluster.RunUntilLeader();
         Fullness.Fill(cluster, freeBytes: 200 << 10);
         Assert.All(Enumerable.Range(0, 50),
-            i => Assert.Equal(RefusalReason.None, Do(cluster, DeleteCommand.Encode(System.Text.Encoding.ASCII.GetBytes($"full{i}"))).Reason));
+            i => Assert.Equal(RefusalReason.None, Do(cluster, DeleteCommand.Encode(Encoding.ASCII.GetBytes($"full{i}"))).Reason));
 
-        Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(default)).Result.Status);
-        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+        DeleteAllAndCompact(cluster);
 
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), "a snapshot of what is left gives the log back");
         cluster.Run(500);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "after", new string('x', 4000))).Certainty);
+        cluster.Commit(cluster.Leader, "after", new string('x', 4000));
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex), "everybody has it");
     }
 
@@ -42,9 +42,9 @@ public sealed class NodeCapacityTests
             Assert.True(outcome.Certainty == WriteCertainty.Applied || outcome.Reason is RefusalReason.NoLeader or RefusalReason.Overloaded, $"{outcome}");
         }
 
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != full, "a leader with capacity");
+        cluster.RunUntilReplaced(full);
         Assert.Equal(term + 1, cluster.Leader.Status.Term);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(full, "last", "1")).Certainty);
+        cluster.Commit(full, "last", "1");
     }
 
     [Fact]
@@ -53,12 +53,12 @@ public sealed class NodeCapacityTests
         TestCluster cluster = new(3);
         TestNode low = cluster.RunUntilLeader();
         low.Replica.ReportMemory(isLow: true);
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != low, "a leader with memory");
+        cluster.RunUntilReplaced(low);
 
         for (int i = 0; i < 5; i++)
         {
             TestNode leader = cluster.Leader;
-            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "a", "1")).Certainty);
+            cluster.Commit(leader, "a", "1");
             cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.Leader == leader.Id && node.Status.AppliedIndex == leader.Status.AppliedIndex),
                 "everybody follows");
             cluster.Isolate(leader);
@@ -80,7 +80,7 @@ public sealed class NodeCapacityTests
 
         old.Kill();
 
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != old, "another leader");
+        cluster.RunUntilReplaced(old);
         Assert.Equal(WriteCertainty.Applied, Do(cluster, DeleteCommand.Encode("a"u8)).Certainty);
     }
 
@@ -107,8 +107,7 @@ public sealed class NodeCapacityTests
         cluster.Heal();
         cluster.Run(2000);
 
-        Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(default)).Result.Status);
-        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+        DeleteAllAndCompact(cluster);
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), "a snapshot of what is left gives the log back");
     }
 
@@ -130,13 +129,13 @@ public sealed class NodeCapacityTests
         }
 
         Assert.InRange(count * 4000L, (freeMiB << 20) / 5, freeMiB << 20);
-        KeyRange oldest = new("k"u8.ToArray(), System.Text.Encoding.ASCII.GetBytes($"k{count / 5:D4}"));
+        KeyRange oldest = new("k"u8.ToArray(), Encoding.ASCII.GetBytes($"k{count / 5:D4}"));
         Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(oldest)).Result.Status);
         Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(node.Replica.View!.Revision)).Result.Status);
 
         cluster.RunUntil(() => node.Status.HasLogSpace, "a snapshot of what is left gives the log back");
         cluster.Run(100);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "after", new string('x', 4000))).Certainty);
+        cluster.Commit(node, "after", new string('x', 4000));
     }
 
     // Defect: the state grew while a slow snapshot was written, until the next one no longer fitted.
@@ -165,13 +164,13 @@ public sealed class NodeCapacityTests
             cluster.Run(isDone ? 20 : 1000);
         }
 
-        KeyRange oldest = new("k"u8.ToArray(), System.Text.Encoding.ASCII.GetBytes($"k{count / 4:D4}"));
+        KeyRange oldest = new("k"u8.ToArray(), Encoding.ASCII.GetBytes($"k{count / 4:D4}"));
         Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(oldest)).Result.Status);
         Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
 
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), $"space after {count} writes and a quarter deleted");
         cluster.Run(100);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Nodes[0], "after", new string('x', 4000))).Certainty);
+        cluster.Commit(cluster.Nodes[0], "after", new string('x', 4000));
     }
 
     [Theory]
@@ -216,7 +215,7 @@ public sealed class NodeCapacityTests
         cluster.Isolate(away);
         for (int i = 0; i < 1000; i++)
         {
-            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, $"k{i}", new string('x', 4000))).Certainty);
+            cluster.Commit(leader, $"k{i}", new string('x', 4000));
             cluster.Run(5);
         }
 
@@ -224,8 +223,7 @@ public sealed class NodeCapacityTests
         cluster.Heal();
         cluster.RunUntil(() => away.Status.DiskShortage is { NeededBytes: > 3_000_000 }, "it says how much the leader's snapshot needs");
 
-        Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(default)).Result.Status);
-        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+        DeleteAllAndCompact(cluster);
 
         cluster.RunUntil(() => away.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && away.Status.HasLogSpace, "it has caught up");
     }
@@ -240,7 +238,7 @@ public sealed class NodeCapacityTests
         TestCluster cluster = new(nodes, segmentBytes: 256 << 10);
         TestNode leader = cluster.RunUntilLeader();
         Assert.All(nodes == 1 ? cluster.Nodes : cluster.Followers, node => node.Disk.CapacityBytes = 6 << 20);
-        Assert.Equal(KvStatus.Done, Do(cluster, new AuthChange(0, hasUsers).Encode().ToArray()).Result.Status);
+        Assert.Equal(KvStatus.Done, Do(cluster, new AuthChange(0, hasUsers).ToBytes()).Result.Status);
         byte[] put = Guards.As(AuthAccount.ClusterNumber, TestCluster.Put("k", new string('x', 4000))).ToArray();
 
         for (int i = 0; i < 1200; i++)
@@ -299,7 +297,7 @@ public sealed class NodeCapacityTests
     {
         TestCluster cluster = new(1, segmentBytes: 256 << 10);
         TestNode node = cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(node, "large", new string('x', 200_000)));
+        cluster.Commit(node, "large", new string('x', 200_000));
         Assert.All(Enumerable.Range(0, 3), _ => cluster.Await(cluster.Write(node, "k", new string('x', 4000))));
 
         Fullness.Fill(cluster, freeBytes: 0);
@@ -330,15 +328,19 @@ public sealed class NodeCapacityTests
     // As in production, the entries in flight to a follower fit into the reserve.
     private static NodeOptions WithShortWindow(NodeOptions options) => WithShortWindow(options, options.SnapshotLogBytes);
 
-    private static NodeOptions WithShortWindow(NodeOptions options, long snapshotLogBytes) => new()
+    private static NodeOptions WithShortWindow(NodeOptions options, long snapshotLogBytes) => options with
     {
         SnapshotLogBytes = snapshotLogBytes,
-        Cluster = options.Cluster,
         Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxInflightBytes = 32 << 10, CatchUpBytes = 64 << 10 },
-        LogReserveBytes = options.LogReserveBytes,
     };
 
     private static KvSetting SettingNamed(string name) => KvSetting.All.Single(setting => setting.Name == name);
+
+    private static void DeleteAllAndCompact(TestCluster cluster)
+    {
+        Assert.Equal(KvStatus.Done, Do(cluster, DeleteRangeCommand.Encode(default)).Result.Status);
+        Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
+    }
 
     private static WriteOutcome Do(TestCluster cluster, byte[] command) => cluster.Await(cluster.Leader.Replica.WriteAsync(command, cluster.NowMs + 5000));
 }

@@ -13,7 +13,7 @@ public sealed class NodeHangingDiskTests
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
 
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "a", "1")).Certainty);
+        cluster.Commit(leader, "a", "1");
 
         Assert.Equal(2, cluster.Followers.Count(node => node.Status.DurableIndex > leader.Status.DurableIndex));
     }
@@ -32,9 +32,9 @@ public sealed class NodeHangingDiskTests
         for (int i = 1; i <= 400; i++)
         {
             string value = $"{i}";
-            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(follower, "a", value)).Certainty);
+            cluster.Commit(follower, "a", value);
             Assert.Equal(RefusalReason.None, cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs)));
-            Assert.Equal(value, TestCluster.Get(follower, "a"));
+            Assert.Equal(value, follower.Get("a"));
         }
 
         Assert.Equal(durable, follower.Status.DurableIndex);
@@ -42,10 +42,10 @@ public sealed class NodeHangingDiskTests
         // After a crash it has less than readers had already seen, and gets the rest again.
         follower.Kill();
         follower.Start();
-        Assert.Null(TestCluster.Get(follower, "a"));
+        Assert.Null(follower.Get("a"));
         follower.IsDiskStalled = false;
         Assert.Equal(RefusalReason.None, cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs)));
-        Assert.Equal("400", TestCluster.Get(follower, "a"));
+        Assert.Equal("400", follower.Get("a"));
     }
 
     // Defect: the leader then waited for an acknowledgement before it sent anything more, but the acknowledgement had to wait for the disk.
@@ -59,12 +59,12 @@ public sealed class NodeHangingDiskTests
         for (int i = 1; i <= 5; i++)
         {
             cluster.Filter = (_, to, channel, _) => to != follower.Id || channel != PeerChannel.Bulk;
-            cluster.Await(cluster.Write(cluster.Leader, "lost", $"{i}"));
+            cluster.Commit(cluster.Leader, "lost", $"{i}");
             cluster.Filter = null;
-            cluster.Await(cluster.Write(cluster.Leader, "a", $"{i}"));
+            cluster.Commit(cluster.Leader, "a", $"{i}");
 
             Assert.Equal(RefusalReason.None, cluster.Await(follower.Replica.ConfirmReadAsync(cluster.NowMs + TestCluster.WriteTimeoutMs)));
-            Assert.Equal(($"{i}", $"{i}"), (TestCluster.Get(follower, "lost"), TestCluster.Get(follower, "a")));
+            Assert.Equal(($"{i}", $"{i}"), (follower.Get("lost"), follower.Get("a")));
         }
     }
 
@@ -72,8 +72,7 @@ public sealed class NodeHangingDiskTests
     [Fact]
     public void Write_LeadersDiskIsBusy_IsNotRefusedForLackOfALeader()
     {
-        TestCluster cluster = new(1,
-            options => NodeLimitsTests.With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
+        TestCluster cluster = new(1, NodeLimitsTests.WithFewUnappliedBytes);
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
         ValueTask<WriteOutcome>[] writes = [.. Enumerable.Range(0, 10).Select(i => cluster.Write(leader, $"k{i}", new string('x', 900)))];

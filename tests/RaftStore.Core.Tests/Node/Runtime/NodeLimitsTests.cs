@@ -21,8 +21,8 @@ public sealed class NodeLimitsTests
 
         Assert.All(writes[10..], write => Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(write))));
         Assert.All(writes[..10], write => Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty));
-        Assert.Equal(0, node.Replica.Counters.Waiters);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "again", "v")).Certainty);
+        Assert.Equal(0, node.Replica.Waiters);
+        cluster.Commit(node, "again", "v");
     }
 
     [Fact]
@@ -36,7 +36,7 @@ public sealed class NodeLimitsTests
 
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Overloaded), Ends(TestCluster.Result(second)));
         Assert.Equal(WriteCertainty.Applied, cluster.Await(first).Certainty);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "b", new string('x', 800))).Certainty);
+        cluster.Commit(node, "b", new string('x', 800));
     }
 
     [Fact]
@@ -55,8 +55,7 @@ public sealed class NodeLimitsTests
     [Fact]
     public void Write_TooManyBytesUnapplied_IsRefused()
     {
-        TestCluster cluster = new(3,
-            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
+        TestCluster cluster = new(3, WithFewUnappliedBytes);
         TestNode leader = cluster.RunUntilLeader();
         IReadOnlyList<TestNode> followers = cluster.Followers;
         Assert.All(followers, follower => follower.IsDiskStalled = true);
@@ -69,15 +68,14 @@ public sealed class NodeLimitsTests
 
         Assert.All(followers, follower => follower.IsDiskStalled = false);
         Assert.All(writes.Except(refused), write => Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty));
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "again", new string('x', 900))).Certainty);
+        cluster.Commit(leader, "again", new string('x', 900));
     }
 
     // The others commit without the leader's disk, but memory must hold what waits for it.
     [Fact]
     public void Write_TooManyBytesWaitForTheLeadersDisk_IsRefused()
     {
-        TestCluster cluster = new(3,
-            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
+        TestCluster cluster = new(3, WithFewUnappliedBytes);
         TestNode leader = cluster.RunUntilLeader();
         leader.IsDiskStalled = true;
         int applied = 0;
@@ -91,16 +89,15 @@ public sealed class NodeLimitsTests
         Assert.InRange(applied, 3, 8);
         leader.IsDiskStalled = false;
         cluster.Run(50);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "again", new string('x', 900))).Certainty);
+        cluster.Commit(leader, "again", new string('x', 900));
     }
 
     [Fact]
     public void Write_QuorumLost_UnappliedBytesStayLimited()
     {
-        TestCluster cluster = new(3,
-            options => With(options, raft: new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 }));
+        TestCluster cluster = new(3, WithFewUnappliedBytes);
         TestNode alone = cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(alone, "before", "v"));
+        cluster.Commit(alone, "before", "v");
         cluster.Run(500);
         cluster.Isolate(alone);
 
@@ -115,14 +112,14 @@ public sealed class NodeLimitsTests
         // The others elect a leader. What only this node appended is removed, along with its share of the counter.
         cluster.RunUntil(() => cluster.Nodes.Any(node => node != alone && node.Status.Role == RaftRole.Leader), "another leader");
         TestNode next = cluster.Nodes.Single(node => node != alone && node.Status.Role == RaftRole.Leader);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(next, "meanwhile", "v")).Certainty);
+        cluster.Commit(next, "meanwhile", "v");
         cluster.Heal();
-        cluster.RunUntil(() => alone.Replica.Counters.Waiters == 0, "every caller is told");
+        cluster.RunUntil(() => alone.Replica.Waiters == 0, "every caller is told");
         Assert.True(SpinWait.SpinUntil(() => Array.TrueForAll(writes, write => write.IsCompleted), TimeSpan.FromMinutes(1)), "every caller has heard it");
         cluster.RunUntil(() => cluster.Nodes.TrueForAll(node => node.Status.AppliedIndex == next.Status.CommitIndex), "every node has applied everything");
         cluster.Run(500);
         Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Status.UnappliedBytes));
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(alone, "again", new string('x', 900))).Certainty);
+        cluster.Commit(alone, "again", new string('x', 900));
     }
 
     [Fact]
@@ -141,7 +138,7 @@ public sealed class NodeLimitsTests
         WriteOutcome[] outcomes = [.. writes.Select(TestCluster.Result)];
         Assert.Single(outcomes, outcome => outcome.Certainty == WriteCertainty.Applied);
         Assert.Single(outcomes, outcome => Ends(outcome) == (WriteCertainty.NotApplied, RefusalReason.Overloaded));
-        Assert.Equal(0, leader.Replica.Counters.Waiters);
+        Assert.Equal(0, leader.Replica.Waiters);
     }
 
     [Fact]
@@ -158,15 +155,15 @@ public sealed class NodeLimitsTests
         // It can still vote: the others elect a leader, and it follows.
         long term = leader.Status.Term;
         cluster.Isolate(leader);
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != leader, "another leader");
+        cluster.RunUntilReplaced(leader);
         cluster.Heal();
         cluster.RunUntil(() => leader.Status.Term > term && leader.Status.Leader == cluster.Leader.Id, "the full node follows");
 
         Fullness.End(cluster);
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Status.HasLogSpace), "space again");
         cluster.Run(500);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "after", "1")).Certainty);
-        cluster.RunUntil(() => TestCluster.Get(leader, "after") == "1", "the full node catches up");
+        cluster.Commit(leader, "after", "1");
+        cluster.RunUntil(() => leader.Get("after") == "1", "the full node catches up");
     }
 
     [Fact]
@@ -175,7 +172,7 @@ public sealed class NodeLimitsTests
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "a", "1")).Certainty);
+        cluster.Commit(leader, "a", "1");
         Assert.True(leader.Status.HasMemory);
         long term = leader.Status.Term;
 
@@ -192,11 +189,11 @@ public sealed class NodeLimitsTests
         Assert.Equal(WriteCertainty.Applied, cluster.Await(follower.Replica.WriteAsync(DeleteCommand.Encode("a"u8), cluster.NowMs + 1000)).Certainty);
         cluster.Run(10_000);
         Assert.Equal((leader, term), (cluster.Leader, leader.Status.Term));
-        Assert.Null(TestCluster.Get(leader, "b"));
+        Assert.Null(leader.Get("b"));
 
         Assert.All(cluster.Nodes, node => node.Replica.ReportMemory(isLow: false));
 
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(follower, "b", "3")).Certainty);
+        cluster.Commit(follower, "b", "3");
         Assert.True(leader.Status.HasMemory);
     }
 
@@ -209,8 +206,8 @@ public sealed class NodeLimitsTests
 
         follower.Replica.ReportMemory(isLow: true);
 
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(follower, "a", "1")).Certainty);
-        cluster.RunUntil(() => TestCluster.Get(follower, "a") == "1", "the follower applies it");
+        cluster.Commit(follower, "a", "1");
+        cluster.RunUntil(() => follower.Get("a") == "1", "the follower applies it");
         Assert.Equal((true, false), (leader.Status.HasMemory, follower.Status.HasMemory));
     }
 
@@ -246,7 +243,7 @@ public sealed class NodeLimitsTests
             () =>
             {
                 hadSpace &= node.Status.HasLogSpace;
-                return node.Replica.Counters.Waiters == 0;
+                return node.Replica.Waiters == 0;
             },
             "every write has ended");
 
@@ -267,7 +264,7 @@ public sealed class NodeLimitsTests
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), Ends(cluster.Await(large)));
         Assert.Contains(cluster.Await(small).Certainty, new[] { WriteCertainty.Applied, WriteCertainty.NotApplied });
         cluster.Run(100);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "small", "x")).Certainty);
+        cluster.Commit(node, "small", "x");
     }
 
     [Fact]
@@ -279,7 +276,7 @@ public sealed class NodeLimitsTests
         full.Disk.CapacityBytes = full.Disk.UsedBytes;
         for (int i = 0; i < 150; i++)
         {
-            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, $"k{i}", new string('x', 4000))).Certainty);
+            cluster.Commit(leader, $"k{i}", new string('x', 4000));
         }
 
         cluster.Run(2000);
@@ -363,11 +360,11 @@ public sealed class NodeLimitsTests
 
     private static (WriteCertainty Certainty, RefusalReason Reason) Ends(WriteOutcome outcome) => (outcome.Certainty, outcome.Reason);
 
-    internal static NodeOptions With(NodeOptions options, int maxWaiters = 1000, long maxInputBytes = 1 << 20, RaftOptions? raft = null) => new()
+    internal static NodeOptions WithFewUnappliedBytes(NodeOptions options) =>
+        With(options) with { Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, MaxUnappliedBytes = 4000 } };
+
+    internal static NodeOptions With(NodeOptions options, int maxWaiters = 1000, long maxInputBytes = 1 << 20) => options with
     {
-        Cluster = options.Cluster,
-        Raft = raft ?? options.Raft,
-        LogReserveBytes = options.LogReserveBytes,
         MaxWaiters = maxWaiters,
         MaxInputBytes = maxInputBytes,
     };

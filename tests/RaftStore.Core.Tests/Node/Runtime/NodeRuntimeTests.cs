@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
@@ -36,12 +37,12 @@ public sealed class NodeRuntimeTests
                 Assert.Equal(RefusalReason.None, await replica.ConfirmReadAsync(NodeClock.SystemMs + 30_000));
                 threads.TryAdd(Thread.CurrentThread.Name ?? "", true);
                 KvView view = replica.View!;
-                Assert.True(view.TryGet(System.Text.Encoding.UTF8.GetBytes($"c{client}"), view.Revision, out KvItem item));
-                Assert.Equal($"{i}", System.Text.Encoding.UTF8.GetString(item.Value.Span));
+                Assert.True(view.TryGet(Encoding.UTF8.GetBytes($"c{client}"), view.Revision, out KvItem item));
+                Assert.Equal($"{i}", Encoding.UTF8.GetString(item.Value.Span));
             }
         }
 
-        await Task.WhenAll(Enumerable.Range(0, 24).Select(client => Task.Run(() => RunClientAsync(client)))).WaitAsync(Limit);
+        await Concurrently.RunAsync(24, client => Task.Run(() => RunClientAsync(client))).WaitAsync(Limit);
 
         Assert.DoesNotContain(threads.Keys, name => name.StartsWith("raftstore-"));
         Assert.All(cluster.Machines, machine => Assert.Empty(machine.Failures));

@@ -16,7 +16,7 @@ public sealed class LoadingTests
 
         Assert.Null(behind.Replica.View);
         Assert.Equal(cluster.Leader.Status.SnapshotIndex, behind.Status.Loading!.LastIncluded.Index);
-        Assert.Equal(RefusalReason.Loading, cluster.Await(behind.Replica.ConfirmReadAsync(cluster.NowMs + 5000)));
+        Assert.Equal(RefusalReason.Loading, cluster.Await(cluster.Read(behind)));
         Assert.Equal(RefusalReason.Loading, cluster.Await(behind.Replica.WaitForRevisionAsync(1, cluster.NowMs + 5000)));
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.Loading), cluster.Await(cluster.Write(behind, "a", "1")) is var write
             ? (write.Certainty, write.Reason) : default);
@@ -28,8 +28,8 @@ public sealed class LoadingTests
         behind.IsWorkerStalled = false;
         cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && behind.Replica.View is not null, "the follower catches up");
         Assert.Null(behind.Status.Loading);
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(behind, "a", "1")).Certainty);
+        cluster.AssertHasLeadersState(behind);
+        cluster.Commit(behind, "a", "1");
     }
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class LoadingTests
         behind.Start();
 
         Assert.InRange(behind.Replica.View!.AppliedIndex, index, long.MaxValue);
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
+        cluster.RunUntilCaughtUp(behind);
         Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View.Hash);
     }
 
@@ -73,7 +73,7 @@ public sealed class LoadingTests
         TestNode other = cluster.Followers.Single(node => node != behind);
 
         other.Kill();
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "a", "durable on two")).Certainty);
+        cluster.Commit(leader, "a", "durable on two");
         leader.Kill();
         cluster.Run(20_000);
         Assert.Equal(RaftRole.Follower, behind.Status.Role);
@@ -81,7 +81,7 @@ public sealed class LoadingTests
         behind.IsWorkerStalled = false;
         other.Start();
         cluster.RunUntil(() => cluster.LeaderOrNull == behind, "it leads once it has a state");
-        Assert.Equal("durable on two", TestCluster.Get(behind, "a"));
+        Assert.Equal("durable on two", behind.Get("a"));
     }
 
     [Fact]

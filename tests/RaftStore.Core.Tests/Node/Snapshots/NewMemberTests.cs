@@ -109,7 +109,7 @@ public sealed class NewMemberTests
         cluster.Filter = null;
         cluster.Heal();
         cluster.RunUntil(() => node.Replica.View?.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the member catches up");
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, node.Replica.View!.Hash);
+        cluster.AssertHasLeadersState(node);
     }
 
     /// <summary>Two nodes whose snapshot has several blocks, and a third that was stopped before the first entry.</summary>

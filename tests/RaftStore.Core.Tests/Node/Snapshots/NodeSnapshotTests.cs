@@ -10,7 +10,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Log_TooLong_IsReplacedByASnapshot()
     {
-        TestCluster cluster = new(1, options => Small(options), segmentBytes: 64 << 10);
+        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
 
         Fill(cluster, node, 100);
@@ -40,7 +40,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Snapshot_IsNotTakenAgainBeforeTheLogHasGrownByItsSize()
     {
-        TestCluster cluster = new(1, options => Small(options), segmentBytes: 64 << 10);
+        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
 
         // 1 MiB of live state makes each snapshot longer than the log's limit, so only the snapshot's length counts.
@@ -54,11 +54,11 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Snapshot_OfCompressedValues_IsShortButNotTakenMoreOften()
     {
-        TestCluster cluster = new(1, options => Small(options), segmentBytes: 64 << 10);
+        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
         for (int i = 0; i < 400; i++)
         {
-            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, $"k{i}", new string('x', 4096))).Certainty);
+            cluster.Commit(node, $"k{i}", new string('x', 4096));
         }
 
         // The state doubles between two snapshots. Going by the files' lengths, there would be a dozen.
@@ -69,10 +69,10 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Restart_AfterSnapshotsAndWrites_KeepsEverything()
     {
-        TestCluster cluster = new(1, options => Small(options), segmentBytes: 64 << 10);
+        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
         Fill(cluster, node, 100);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "last", "1")).Certainty);
+        cluster.Commit(node, "last", "1");
         long revision = node.Replica.View!.Revision;
 
         node.Kill();
@@ -80,13 +80,13 @@ public sealed class NodeSnapshotTests
         cluster.RunUntilLeader();
 
         Assert.True(node.Status.SnapshotIndex > 0);
-        Assert.Equal((revision, 101, "1"), (node.Replica.View!.Revision, node.Replica.View!.KeyCount, TestCluster.Get(node, "last")));
+        Assert.Equal((revision, 101, "1"), (node.Replica.View!.Revision, node.Replica.View!.KeyCount, node.Get("last")));
     }
 
     [Fact]
     public void Restart_OfEveryNode_LosesNothingAcknowledged()
     {
-        TestCluster cluster = new(3, options => Small(options), segmentBytes: 64 << 10);
+        TestCluster cluster = new(3, Small, segmentBytes: 64 << 10);
         cluster.RunUntilLeader();
         for (int round = 0; round < 4; round++)
         {
@@ -115,12 +115,12 @@ public sealed class NodeSnapshotTests
         TestCluster cluster = FarBehind(out TestNode behind);
 
         cluster.Heal();
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
+        cluster.RunUntilCaughtUp(behind);
 
         Assert.Equal(1, behind.Replica.Counters.SnapshotsInstalled);
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(behind, "after", "1")).Certainty);
-        cluster.RunUntil(() => TestCluster.Get(behind, "after") == "1", "the follower follows");
+        cluster.AssertHasLeadersState(behind);
+        cluster.Commit(behind, "after", "1");
+        cluster.RunUntil(() => behind.Get("after") == "1", "the follower follows");
         cluster.RunUntil(() => cluster.Leader.Replica.Counters.SnapshotsSent == 1, "the sender knows");
     }
 
@@ -129,13 +129,13 @@ public sealed class NodeSnapshotTests
     {
         TestCluster cluster = FarBehind(out TestNode behind);
         cluster.Heal();
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
+        cluster.RunUntilCaughtUp(behind);
 
         behind.Kill();
         behind.Start();
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower is back");
+        cluster.RunUntilCaughtUp(behind);
 
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
+        cluster.AssertHasLeadersState(behind);
     }
 
     [Fact]
@@ -159,7 +159,7 @@ public sealed class NodeSnapshotTests
         }
 
         cluster.Filter = null;
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
+        cluster.RunUntilCaughtUp(behind);
         cluster.Run(1000);
         Assert.All(cluster.Await(cluster.Leader.Replica.DescribeClusterAsync(cluster.NowMs + 5000)).Members, member => Assert.Null(member.Snapshot));
     }
@@ -173,10 +173,10 @@ public sealed class NodeSnapshotTests
         cluster.Filter = (_, _, _, frame) => frame[12] is not (11 or 12) || (++count > 0 && random.Next(3) != 0);
 
         cluster.Heal();
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
+        cluster.RunUntilCaughtUp(behind);
 
         Assert.True(count > 30, $"only {count} chunks and responses");
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
+        cluster.AssertHasLeadersState(behind);
     }
 
     [Fact]
@@ -199,11 +199,11 @@ public sealed class NodeSnapshotTests
         cluster.Isolate(behind);
         cluster.Run(200);
         cluster.Heal();
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
+        cluster.RunUntilCaughtUp(behind);
 
         // What had arrived is not sent again.
         Assert.Equal(1, offsets[0]);
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
+        cluster.AssertHasLeadersState(behind);
     }
 
     [Fact]
@@ -219,7 +219,7 @@ public sealed class NodeSnapshotTests
         first.Kill();
         cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && behind.Status.AppliedIndex == next.Status.AppliedIndex, "the follower catches up");
 
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
+        cluster.AssertHasLeadersState(behind);
     }
 
     [Fact]
@@ -235,8 +235,8 @@ public sealed class NodeSnapshotTests
         behind.Start();
         cluster.Heal();
 
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
+        cluster.RunUntilCaughtUp(behind);
+        cluster.AssertHasLeadersState(behind);
     }
 
     [Fact]
@@ -255,7 +255,7 @@ public sealed class NodeSnapshotTests
         Assert.Equal(0, behind.Replica.Counters.SnapshotsInstalled);
 
         behind.IsWorkerStalled = false;
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
+        cluster.RunUntilCaughtUp(behind);
         Assert.Equal(1, behind.Replica.Counters.SnapshotsInstalled);
     }
 
@@ -268,18 +268,18 @@ public sealed class NodeSnapshotTests
         cluster.Run(40_000);
         cluster.Filter = null;
 
-        cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the follower catches up");
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
+        cluster.RunUntilCaughtUp(behind);
+        cluster.AssertHasLeadersState(behind);
     }
 
     [Fact]
     public void Write_CoveredByASnapshot_IsUnknown()
     {
-        TestCluster cluster = new(3, options => Small(options), segmentBytes: 64 << 10);
+        TestCluster cluster = new(3, Small, segmentBytes: 64 << 10);
         TestNode old = cluster.RunUntilLeader();
         cluster.Isolate(old);
         ValueTask<WriteOutcome> write = cluster.Write(old, "mine", "1", timeoutMs: 120_000);
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != old, "another leader");
+        cluster.RunUntilReplaced(old);
         Fill(cluster, cluster.Leader, 200);
 
         cluster.Heal();
@@ -287,13 +287,13 @@ public sealed class NodeSnapshotTests
         cluster.Run(100);
 
         Assert.Equal(WriteCertainty.Unknown, TestCluster.Result(write).Certainty);
-        Assert.Equal(0, old.Replica.Counters.Waiters);
+        Assert.Equal(0, old.Replica.Waiters);
     }
 
     [Fact]
     public void Snapshot_DiskFull_IsRetriedLater()
     {
-        TestCluster cluster = new(1, options => Small(options), segmentBytes: 256 << 10);
+        TestCluster cluster = new(1, Small, segmentBytes: 256 << 10);
         TestNode node = cluster.RunUntilLeader();
         node.IsWorkerStalled = true;
         Fill(cluster, node, 40);
@@ -311,7 +311,7 @@ public sealed class NodeSnapshotTests
     [Fact]
     public void Snapshot_MemoryFlippedABit_StopsTheNodeAndARestartHelps()
     {
-        TestCluster cluster = new(1, options => Small(options), segmentBytes: 64 << 10);
+        TestCluster cluster = new(1, Small, segmentBytes: 64 << 10);
         TestNode node = cluster.RunUntilLeader();
         Fill(cluster, node, 10);
         Tampering.FlipBit(node);
@@ -322,7 +322,7 @@ public sealed class NodeSnapshotTests
         node.Kill();
         node.Start();
         cluster.RunUntilLeader();
-        Assert.Equal(ValueOf(0, 4096), TestCluster.Get(node, "k0"));
+        Assert.Equal(ValueOf(0, 4096), node.Get("k0"));
         Fill(cluster, node, 100, prefix: "more");
         Assert.True(node.Replica.Counters.SnapshotsTaken > 0);
     }
@@ -380,7 +380,7 @@ public sealed class NodeSnapshotTests
     /// <summary>A follower that is cut off, and needs entries that no member has any more.</summary>
     internal static TestCluster FarBehind(out TestNode behind)
     {
-        TestCluster cluster = new(3, options => Small(options), segmentBytes: 64 << 10);
+        TestCluster cluster = new(3, Small, segmentBytes: 64 << 10);
         cluster.RunUntilLeader();
         behind = cluster.Followers[0];
         cluster.Isolate(behind);
@@ -402,9 +402,8 @@ public sealed class NodeSnapshotTests
     /// <summary>A value that does not compress, so that a snapshot is as long as its values.</summary>
     internal static string ValueOf(int seed, int valueBytes) => new(new Random(seed).GetItems<char>("abcdefghijklmnopqrstuvwxyz", valueBytes));
 
-    internal static NodeOptions Small(NodeOptions options) => new()
+    internal static NodeOptions Small(NodeOptions options) => options with
     {
-        Cluster = options.Cluster,
         Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, CatchUpBytes = 64 << 10 },
         LogReserveBytes = 16 << 10,
         SnapshotLogBytes = 128 << 10,

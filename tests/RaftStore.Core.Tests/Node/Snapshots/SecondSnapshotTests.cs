@@ -95,7 +95,7 @@ public sealed class SecondSnapshotTests
     private static void AssertCatchesUp(TestCluster cluster, TestNode behind)
     {
         cluster.RunUntil(() => behind.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && behind.Replica.View is not null, "the follower catches up");
-        Assert.Equal(cluster.Leader.Replica.View!.Hash, behind.Replica.View!.Hash);
+        cluster.AssertHasLeadersState(behind);
     }
 
     private static InstallSnapshot Next(TestCluster cluster)

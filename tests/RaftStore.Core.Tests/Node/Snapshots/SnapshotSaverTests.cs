@@ -22,7 +22,7 @@ public sealed class SnapshotSaverTests
         TestNode node = cluster.RunUntilLeader();
         for (int i = 0; i < 10_000_000 / valueBytes; i++)
         {
-            cluster.Await(cluster.Write(node, $"k{i}", new string('x', valueBytes)));
+            cluster.Commit(node, $"k{i}", new string('x', valueBytes));
         }
 
         KvReader reader = node.Replica.OpenReader()!;
@@ -49,7 +49,7 @@ public sealed class SnapshotSaverTests
     {
         TestCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
-        cluster.Await(cluster.Write(node, "k", "v"));
+        cluster.Commit(node, "k", "v");
         MemoryFileSystem disk = new();
         SnapshotStore store = SnapshotStore.Open(disk, "snapshots", TestCluster.ClusterId);
         SnapshotMetadata metadata = new(new EntryId(1, 1), 0, cluster.InitialMembers, LengthBytes: 0);

@@ -246,6 +246,6 @@ public sealed class SnapshotSenderTests
     private static SnapshotSender Make(long lengthBytes)
     {
         SnapshotMetadata metadata = new(new EntryId(5, 2), 0, Codec.FrameSamples.Members, lengthBytes);
-        return new SnapshotSender(new NodeId(2), term: 3, new SnapshotFile(metadata, "file"), Chunk, nowMs: 0) { WindowChunks = 4 };
+        return new SnapshotSender(N2, term: 3, new SnapshotFile(metadata, "file"), Chunk, nowMs: 0) { WindowChunks = 4 };
     }
 }

@@ -103,7 +103,7 @@ public sealed class ApplierTests
 
         Assert.Equal(WriteCertainty.Applied, TestCluster.Result(put).Certainty);
         Assert.Equal(WriteCertainty.Applied, TestCluster.Result(delete).Certainty);
-        Assert.Equal(0, node.Replica.Counters.Waiters);
+        Assert.Equal(0, node.Replica.Waiters);
     }
 
     [Fact]
@@ -126,7 +126,7 @@ public sealed class ApplierTests
         TestNode leader = cluster.RunUntilLeader();
         if (leader.Id.Value == 1)
         {
-            ValueTask<AdminOutcome> transfer = leader.Replica.TransferLeadershipAsync(new NodeId(2), cluster.NowMs + 5_000);
+            ValueTask<AdminOutcome> transfer = leader.Replica.TransferLeadershipAsync(N2, cluster.NowMs + 5_000);
             Assert.Equal(AdminResult.Done, cluster.Await(transfer).Result);
             leader = cluster.RunUntilLeader();
         }

@@ -15,7 +15,7 @@ public sealed class FailoverTests
         TestNode[] followers = [.. cluster.Followers];
         leader.IsPaused = true;
         ValueTask<WriteOutcome>[] writes = [.. followers.Select(node => cluster.Write(node, $"from {node.Id}", "v"))];
-        ValueTask<RefusalReason>[] reads = [.. followers.Select(node => node.Replica.ConfirmReadAsync(cluster.NowMs + 5000))];
+        ValueTask<RefusalReason>[] reads = [.. followers.Select(node => cluster.Read(node))];
         cluster.Settle();
 
         Kill(cluster, leader);
@@ -78,7 +78,7 @@ public sealed class FailoverTests
         TestNode next = cluster.RunUntilLeader();
         for (int i = 0; i < 40; i++)
         {
-            cluster.Await(cluster.Write(next, "filler", new string('x', 20_000)));
+            cluster.Commit(next, "filler", new string('x', 20_000));
             cluster.Run(20);
         }
 
@@ -98,7 +98,7 @@ public sealed class FailoverTests
         ValueTask<WriteOutcome> first = Settled(cluster, cluster.Write(old, "a", "1", timeoutMs: 30_000));
         ValueTask<WriteOutcome> abandoned = Settled(cluster, cluster.Write(old, "b", "1", timeoutMs: 100));
         ValueTask<WriteOutcome> last = Settled(cluster, cluster.Write(old, "c", "1", timeoutMs: 30_000));
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != old, "another leader");
+        cluster.RunUntilReplaced(old);
 
         cluster.Heal();
         cluster.Run(500);

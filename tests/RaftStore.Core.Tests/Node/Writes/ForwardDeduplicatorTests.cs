@@ -33,7 +33,7 @@ public sealed class ForwardDeduplicatorTests
         ForwardDeduplicator gate = Leading(1);
 
         Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + 7));
-        Assert.Equal(DeduplicationResult.New, gate.Check(1, new NodeId(3), Run + 7));
+        Assert.Equal(DeduplicationResult.New, gate.Check(1, N3, Run + 7));
         Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + Run + 7));
         Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(1, Peer, Run + 7));
     }

@@ -34,7 +34,7 @@ public sealed class LostResponseTests
     {
         TestCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
-        cluster.Await(cluster.Write(leader, "large", new string('x', 1 << 20)));
+        cluster.Commit(leader, "large", new string('x', 1 << 20));
         byte[] put = new PutCommand("large"u8, [], wantsPrevious: true) { KeepsValue = true }.Encode().ToArray();
 
         ValueTask<WriteOutcome>[] writes =
@@ -50,7 +50,7 @@ public sealed class LostResponseTests
     {
         TestCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
-        cluster.Await(cluster.Write(leader, "a", new string('x', 10_000)));
+        cluster.Commit(leader, "a", new string('x', 10_000));
         List<byte[]> slow = [];
         cluster.Filter = (_, _, _, frame) =>
         {
@@ -116,7 +116,7 @@ public sealed class LostResponseTests
 
         WriteOutcome outcome = TestCluster.Result(write);
         Assert.Equal((WriteCertainty.Unknown, RefusalReason.TimedOut), (outcome.Certainty, outcome.Reason));
-        Assert.Equal("v", TestCluster.Get(leader, "a"));
+        Assert.Equal("v", leader.Get("a"));
     }
 
     [Fact]

@@ -18,7 +18,7 @@ public sealed class NodeCommitTests
         cluster.Settle();
 
         Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty);
-        Assert.All(cluster.Nodes, node => Assert.Equal("v", TestCluster.Get(node, "k")));
+        Assert.All(cluster.Nodes, node => Assert.Equal("v", node.Get("k")));
     }
 
     [Fact]
@@ -32,7 +32,7 @@ public sealed class NodeCommitTests
 
         cluster.Settle();
 
-        Assert.Equal((WriteCertainty.Applied, "v"), (TestCluster.Result(write).Certainty, TestCluster.Get(follower, "k")));
+        Assert.Equal((WriteCertainty.Applied, "v"), (TestCluster.Result(write).Certainty, follower.Get("k")));
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class NodeCommitTests
         ValueTask<WriteOutcome> write = cluster.Write(follower, "k", "v");
 
         cluster.Run(lacksMs);
-        Assert.Equal(("v", certainty == WriteCertainty.Unknown), (TestCluster.Get(leader, "k"), write.IsCompleted));
+        Assert.Equal(("v", certainty == WriteCertainty.Unknown), (leader.Get("k"), write.IsCompleted));
         cluster.Filter = null;
 
         Assert.Equal(certainty, cluster.Await(write).Certainty);
@@ -80,7 +80,7 @@ public sealed class NodeCommitTests
         cluster[3].Kill();
         cluster.CreepUntil(() => cluster.LeaderOrNull is not null);
 
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "a", "1")).Certainty);
+        cluster.Commit(cluster.Leader, "a", "1");
         Assert.Equal(RulesVersion.Latest, cluster.Leader.Replica.View!.Rules);
     }
 
@@ -108,7 +108,7 @@ public sealed class NodeCommitTests
         Assert.All(others, node => Assert.Equal(RulesVersion.None, node.Replica.View!.Rules));
         TestNode next = cluster.RunUntilLeader();
 
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(next, "a", "1")).Certainty);
+        cluster.Commit(next, "a", "1");
         Assert.Equal(RulesVersion.Latest, next.Replica.View!.Rules);
     }
 
@@ -118,7 +118,7 @@ public sealed class NodeCommitTests
         const RulesVersion Newer = RulesVersion.Latest + 1;
         RulesVersion build = RulesVersion.Latest;
         TestCluster cluster = new(3, options => options with { MaxRulesVersion = build });
-        cluster.Await(cluster.Write(cluster.RunUntilLeader(), "a", "1"));
+        cluster.Commit(cluster.RunUntilLeader(), "a", "1");
         build = Newer;
         cluster.Nodes.ForEach(node => node.Kill());
         cluster.Nodes.ForEach(node => node.Start());

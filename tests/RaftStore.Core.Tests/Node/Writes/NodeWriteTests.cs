@@ -18,12 +18,12 @@ public sealed class NodeWriteTests
         ValueTask<WriteOutcome> write = cluster.Write(node, "a", "1");
         cluster.Run(200);
         Assert.False(write.IsCompleted);
-        Assert.Null(TestCluster.Get(node, "a"));
+        Assert.Null(node.Get("a"));
 
         node.IsDiskStalled = false;
         (WriteCertainty certainty, RefusalReason reason, KvResult result) = cluster.Await(write);
         Assert.Equal((WriteCertainty.Applied, RefusalReason.None, KvStatus.Done, 2L), (certainty, reason, result.Status, result.Revision));
-        Assert.Equal("1", TestCluster.Get(node, "a"));
+        Assert.Equal("1", node.Get("a"));
     }
 
     [Fact]
@@ -36,7 +36,7 @@ public sealed class NodeWriteTests
         cluster.Run(200);
 
         Assert.Equal(WriteCertainty.Applied, outcome.Certainty);
-        Assert.All(cluster.Nodes, node => Assert.Equal("1", TestCluster.Get(node, "a")));
+        Assert.All(cluster.Nodes, node => Assert.Equal("1", node.Get("a")));
         Assert.Single(cluster.Nodes.Select(node => node.Replica.View!.Hash).Distinct());
     }
 
@@ -84,7 +84,7 @@ public sealed class NodeWriteTests
         TestNode follower = cluster.Followers[0];
         string large = new('x', 1 << 20);
 
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(follower, "a", large)).Certainty);
+        cluster.Commit(follower, "a", large);
         ValueTask<WriteOutcome> second = follower.Replica.WriteAsync(PutCommand.Encode("a"u8, "2"u8, default, wantsPrevious: true), cluster.NowMs + 5000);
         Assert.Equal(large.Length, cluster.Await(second).Result.Previous!.Value.Value.Length);
     }
@@ -129,7 +129,7 @@ public sealed class NodeWriteTests
 
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.TimedOut), (outcome.Certainty, outcome.Reason));
         cluster.Run(100);
-        Assert.Null(TestCluster.Get(node, "a"));
+        Assert.Null(node.Get("a"));
     }
 
     [Fact]
@@ -142,7 +142,7 @@ public sealed class NodeWriteTests
         WriteOutcome outcome = cluster.Await(cluster.Write(leader, "a", "1", timeoutMs: 500));
 
         Assert.Equal((WriteCertainty.Unknown, RefusalReason.TimedOut), (outcome.Certainty, outcome.Reason));
-        Assert.Equal(0, leader.Replica.Counters.Waiters);
+        Assert.Equal(0, leader.Replica.Waiters);
     }
 
     [Fact]
@@ -155,8 +155,8 @@ public sealed class NodeWriteTests
         cluster.Settle();
         Assert.Equal(1, old.Replica.Counters.Proposals);
 
-        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != old, "another leader");
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "b", "2")).Certainty);
+        cluster.RunUntilReplaced(old);
+        cluster.Commit(cluster.Leader, "b", "2");
         Assert.False(write.IsCompleted);
         cluster.Heal();
 
@@ -165,7 +165,7 @@ public sealed class NodeWriteTests
         cluster.Run(300);
         Assert.Equal(WriteCertainty.Applied, outcome.Certainty);
         Assert.Equal(1, outcome.Result.Version);
-        Assert.All(cluster.Nodes, node => Assert.Equal("lost and found", TestCluster.Get(node, "a")));
+        Assert.All(cluster.Nodes, node => Assert.Equal("lost and found", node.Get("a")));
     }
 
     [Fact]
@@ -182,7 +182,7 @@ public sealed class NodeWriteTests
         cluster.Settle();
         Assert.Equal(1, old.Replica.Counters.ForwardedWritesServed);
         cluster.RunUntil(() => majority.Any(node => node.Status.Role == RaftRole.Leader && node.Status.Leader == node.Id), "a leader of the majority");
-        cluster.Await(cluster.Write(majority.Single(node => node.Status.Role == RaftRole.Leader), "b", "2"));
+        cluster.Commit(majority.Single(node => node.Status.Role == RaftRole.Leader), "b", "2");
         cluster.Filter = null;
 
         WriteOutcome outcome = cluster.Await(write);
@@ -260,7 +260,7 @@ public sealed class NodeWriteTests
 
         Assert.Equal(WriteCertainty.Applied, cluster.Await(first).Certainty);
         Assert.Equal(WriteCertainty.Applied, cluster.Await(second).Certainty);
-        Assert.Equal("1", TestCluster.Get(follower, "a"));
+        Assert.Equal("1", follower.Get("a"));
     }
 
     [Fact]
@@ -279,8 +279,8 @@ public sealed class NodeWriteTests
 
             return true;
         };
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(follower, "a", "1")).Certainty);
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "a", "2")).Certainty);
+        cluster.Commit(follower, "a", "1");
+        cluster.Commit(leader, "a", "2");
 
         foreach (byte[] frame in seen.ToList())
         {
@@ -288,8 +288,8 @@ public sealed class NodeWriteTests
         }
 
         cluster.Run(200);
-        Assert.Equal("2", TestCluster.Get(leader, "a"));
-        Assert.Equal(0, leader.Replica.Counters.Waiters);
+        Assert.Equal("2", leader.Get("a"));
+        Assert.Equal(0, leader.Replica.Waiters);
     }
 
     [Fact]
@@ -304,7 +304,7 @@ public sealed class NodeWriteTests
             seen = frame[12] == 32 ? frame : seen;
             return true;
         };
-        cluster.Await(cluster.Write(follower, "a", "1"));
+        cluster.Commit(follower, "a", "1");
         cluster.Filter = null;
         leader.Kill();
         leader.Start();
@@ -312,17 +312,17 @@ public sealed class NodeWriteTests
         {
             TestNode other = cluster.Leader;
             cluster.Isolate(other);
-            cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != other, "a change");
+            cluster.RunUntilReplaced(other);
             cluster.Heal();
             cluster.Run(500);
         }
 
         Assert.Same(leader, cluster.Leader);
-        cluster.Await(cluster.Write(leader, "a", "2"));
+        cluster.Commit(leader, "a", "2");
         cluster.Replay(follower.Id, leader.Id, PeerChannel.Bulk, seen!);
         cluster.Run(200);
 
-        Assert.Equal("2", TestCluster.Get(leader, "a"));
+        Assert.Equal("2", leader.Get("a"));
         Assert.Equal(0, leader.Replica.Counters.ForwardedWritesServed);
     }
 
@@ -370,7 +370,7 @@ public sealed class NodeWriteTests
         cluster.Heal();
 
         Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty);
-        Assert.Equal("1", TestCluster.Get(leader, "a"));
+        Assert.Equal("1", leader.Get("a"));
     }
 
     [Fact]

@@ -39,8 +39,8 @@ public sealed class StaleHintTests
 
         // It does not refuse the write either: this node never led that term, so it cannot know whether another copy was applied.
         Assert.Empty(sent);
-        Assert.Equal((0, commitIndex), (asked.Replica.Counters.Waiters, leader.Status.CommitIndex));
-        Assert.Null(TestCluster.Get(leader, "a"));
+        Assert.Equal((0, commitIndex), (asked.Replica.Waiters, leader.Status.CommitIndex));
+        Assert.Null(leader.Get("a"));
     }
 
     // It refuses and stays leader. A follower that asked it again at once would keep both busy until the deadline.
@@ -62,6 +62,6 @@ public sealed class StaleHintTests
 
         Assert.Equal(WriteCertainty.NotApplied, outcome.Certainty);
         Assert.InRange(asked, 2, 2000 / 40);
-        Assert.Null(TestCluster.Get(leader, "a"));
+        Assert.Null(leader.Get("a"));
     }
 }

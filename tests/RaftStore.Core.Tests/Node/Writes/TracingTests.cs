@@ -86,7 +86,7 @@ public sealed class TracingTests : IDisposable
         _cluster.Await(Traced(() => _cluster.Write(_cluster.Followers[0], "a", "1")));
         _ended.Clear();
 
-        _cluster.Await(_cluster.Write(_cluster.Followers[0], "a", "1"));
+        _cluster.Commit(_cluster.Followers[0], "a", "1");
 
         Assert.Empty(_ended);
         Assert.Equal(_forwardedBytes[0] - ForwardCodec.TraceBytes, _forwardedBytes[1]);

@@ -79,6 +79,20 @@ internal sealed class Driver
     public static AppendEntries Append(uint from, uint to, long term, EntryId prev, long commit, params EntryBatch[] batches)
         => new(IdOf(from), IdOf(to), term, prev, [.. batches], commit);
 
+    /// <summary>Entries for <see cref="N1"/>.</summary>
+    public static AppendEntries AppendFrom(NodeId leader, long term, EntryId prev, long commit, params EntryBatch[] batches)
+        => new(leader, N1, term, prev, [.. batches], commit);
+
+    /// <summary>A heartbeat to <see cref="N1"/> that commits nothing and confirms no read.</summary>
+    public static Heartbeat HeartbeatFrom(NodeId leader, long term) => new(leader, N1, term, 0, 0, -1, 0, 0);
+
+    /// <summary>A response to <see cref="N1"/> that only shows that its sender is alive.</summary>
+    public static HeartbeatResponse HeartbeatResponseFrom(NodeId follower, long term) => new(follower, N1, term, 0, 0, 0);
+
+    public void AssertRole(RaftRole role, long term) => Assert.Equal((role, term), (Raft.Role, Raft.Term));
+
+    public void ElapseUntil(RaftRole role) => ElapseUntil(() => Raft.Role == role);
+
     /// <summary>Lets time pass, and executes the resulting work.</summary>
     public void Elapse(long ms)
     {

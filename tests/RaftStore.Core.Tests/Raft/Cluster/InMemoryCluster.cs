@@ -32,7 +32,7 @@ internal sealed class InMemoryCluster
     {
         _prng = new Prng(seed);
         _configuration = new Configuration(Enumerable.Range(1, size).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"127.0.0.1:{7500 + i}", "")));
-        options ??= new RaftOptions { Id = new NodeId(1), Seed = 1 };
+        options ??= new RaftOptions { Id = N1, Seed = 1 };
         foreach (NodeId id in _configuration.VoterIds)
         {
             _members.Add(new TestMember(id, options, _configuration, Send));

@@ -58,7 +58,7 @@ public sealed class RandomMembershipTests
         _prng = new Prng((seed * 1000) + (ulong)size + 500);
         _cluster = new InMemoryCluster(size, _prng.Next(), new RaftOptions
         {
-            Id = new NodeId(1),
+            Id = N1,
             Seed = 0,
             MinElectionTimeoutMs = 300,
             MaxElectionTimeoutMs = 600,

@@ -62,7 +62,7 @@ public sealed class RandomRunTests
     /// <summary>Windows so small that every limit is reached.</summary>
     private RaftOptions SmallBounds() => new()
     {
-        Id = new NodeId(1),
+        Id = N1,
         Seed = 0,
         MinElectionTimeoutMs = 300,
         MaxElectionTimeoutMs = 600,

@@ -133,5 +133,5 @@ public sealed class SnapshotTests
     }
 
     private static InMemoryCluster Make(ulong seed, int size = 3)
-        => new(size, seed, new RaftOptions { Id = new NodeId(1), Seed = 0, CatchUpBytes = 0 }) { SnapshotEvery = 10 };
+        => new(size, seed, new RaftOptions { Id = N1, Seed = 0, CatchUpBytes = 0 }) { SnapshotEvery = 10 };
 }

@@ -7,16 +7,16 @@ namespace RaftStore.Raft.Tests.Membership;
 public sealed class ConfigurationCodecTests
 {
     private static readonly Configuration Sample = new(
-        [new Member(Driver.IdOf(1), "a", "h:1", "")],
+        [new Member(N1, "a", "h:1", "")],
         [],
-        [new Member(Driver.IdOf(3), "ü", "h:3", "u") { Instance = 0x1122334455667788, AutoPromote = true, Replaces = Driver.IdOf(1) }],
+        [new Member(N3, "ü", "h:3", "u") { Instance = 0x1122334455667788, AutoPromote = true, Replaces = N1 }],
         Driver.IdOf(7));
 
     private static readonly Configuration Placed = new(
-        [new Member(Driver.IdOf(1), "a", "", "") { Placement = new("z", -2) }],
+        [new Member(N1, "a", "", "") { Placement = new("z", -2) }],
         [],
-        [new Member(Driver.IdOf(2), "b", "", "") { IsReadReplica = true }],
-        Driver.IdOf(3));
+        [new Member(N2, "b", "", "") { IsReadReplica = true }],
+        N3);
 
     [Fact]
     public void Encode_MembersWithPlacement_ReturnsGoldenBytesOfFormat2()

@@ -12,8 +12,8 @@ public sealed class CheckQuorumTests
     {
         Driver node = new Driver(size: 5).Elected();
         node.Elapse(500);
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
-        node.Step(new HeartbeatResponse(IdOf(3), IdOf(1), 1, 0, 0, 0));
+        node.Step(HeartbeatResponseFrom(N2, 1));
+        node.Step(HeartbeatResponseFrom(N3, 1));
 
         node.Elapse(999);
         Assert.Equal(RaftRole.Leader, node.Raft.Role);
@@ -30,7 +30,7 @@ public sealed class CheckQuorumTests
 
         for (int i = 0; i < 10; i++)
         {
-            node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
+            node.Step(HeartbeatResponseFrom(N2, 1));
             node.Elapse(100);
         }
 
@@ -44,8 +44,8 @@ public sealed class CheckQuorumTests
 
         for (int i = 0; i < 50; i++)
         {
-            node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
-            node.Step(new HeartbeatResponse(IdOf(5), IdOf(1), 1, 0, 0, 0));
+            node.Step(HeartbeatResponseFrom(N2, 1));
+            node.Step(HeartbeatResponseFrom(N5, 1));
             node.Elapse(100);
         }
 
@@ -60,7 +60,7 @@ public sealed class CheckQuorumTests
         node.Elapse(1000);
         Assert.Equal(RaftRole.Follower, node.Raft.Role);
 
-        VoteResponse response = node.StepFor<VoteResponse>(new VoteRequest(IdOf(2), IdOf(1), 1, new EntryId(9, 1)));
+        VoteResponse response = node.StepFor<VoteResponse>(new VoteRequest(N2, N1, 1, new EntryId(9, 1)));
 
         Assert.False(response.VoteGranted);
     }
@@ -129,14 +129,14 @@ public sealed class CheckQuorumTests
     public void Follower_DiskHangs_DoesNotCampaign()
     {
         Driver node = new Driver().Following(2, 1);
-        node.Step(Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1)));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1)));
 
         for (int i = 0; i < 30; i++)
         {
             node.Elapse(1000);
-            node.Step(i < 3 ? new Heartbeat(IdOf(2), IdOf(1), 1, 0, 0, -1, 0, 0) : new PreVoteResponse(IdOf(3), IdOf(1), 2, true));
+            node.Step(i < 3 ? HeartbeatFrom(N2, 1) : new PreVoteResponse(N3, N1, 2, true));
         }
 
-        Assert.Equal((RaftRole.Follower, 1L), (node.Raft.Role, node.Raft.Term));
+        node.AssertRole(RaftRole.Follower, term: 1);
     }
 }

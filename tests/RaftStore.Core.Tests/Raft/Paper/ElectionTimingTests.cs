@@ -13,7 +13,7 @@ public sealed class ElectionTimingTests
         var seen = new List<long>();
         for (ulong seed = 1; seed <= 300; seed++)
         {
-            seen.Add(TimeToCampaign(new Driver(options: new RaftOptions { Id = IdOf(1), Seed = seed })));
+            seen.Add(TimeToCampaign(new Driver(options: new RaftOptions { Id = N1, Seed = seed })));
         }
 
         Assert.All(seen, ms => Assert.InRange(ms, 1000, 2000));
@@ -26,11 +26,11 @@ public sealed class ElectionTimingTests
     [InlineData(3, 200, 400)]
     public void FirstTimeout_Shortened_OnlyAfterARestart(long term, long minMs, long maxMs)
     {
-        var node = new Driver(term: term, options: new RaftOptions { Id = IdOf(1), Seed = 1, ShortensFirstElection = true });
+        var node = new Driver(term: term, options: new RaftOptions { Id = N1, Seed = 1, ShortensFirstElection = true });
 
         Assert.InRange(TimeToCampaign(node), minMs, maxMs);
 
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), term + 1, 0, 0, -1, 0, 0));
+        node.Step(HeartbeatFrom(N2, term + 1));
         node.Sync();
         Assert.InRange(TimeToCampaign(node), 1000, 2000);
     }
@@ -42,7 +42,7 @@ public sealed class ElectionTimingTests
         var seen = new List<long>();
         for (uint term = 1; term <= 20; term++)
         {
-            node.Step(new Heartbeat(IdOf(2), IdOf(1), term, 0, 0, -1, 0, 0));
+            node.Step(HeartbeatFrom(N2, term));
             node.Sync();
             seen.Add(TimeToCampaign(node));
         }
@@ -53,10 +53,10 @@ public sealed class ElectionTimingTests
     [Fact]
     public void Section3_4_SameSeed_SameTimeouts()
     {
-        long first = TimeToCampaign(new Driver(options: new RaftOptions { Id = IdOf(1), Seed = 42 }));
+        long first = TimeToCampaign(new Driver(options: new RaftOptions { Id = N1, Seed = 42 }));
 
-        Assert.Equal(first, TimeToCampaign(new Driver(options: new RaftOptions { Id = IdOf(1), Seed = 42 })));
-        Assert.NotEqual(first, TimeToCampaign(new Driver(options: new RaftOptions { Id = IdOf(1), Seed = 43 })));
+        Assert.Equal(first, TimeToCampaign(new Driver(options: new RaftOptions { Id = N1, Seed = 42 })));
+        Assert.NotEqual(first, TimeToCampaign(new Driver(options: new RaftOptions { Id = N1, Seed = 43 })));
     }
 
     // §3.4: split votes are resolved because the next timeouts differ.

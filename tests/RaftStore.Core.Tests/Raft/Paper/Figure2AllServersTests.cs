@@ -12,8 +12,8 @@ public sealed class Figure2AllServersTests
     {
         Driver node = new Driver(logTerms: [1, 1, 1, 1]).Following(2, 1);
 
-        node.Step(Append(2, 1, 1, new EntryId(4, 1), 2));
-        node.Step(Append(2, 1, 1, new EntryId(4, 1), 4));
+        node.Step(AppendFrom(N2, 1, new EntryId(4, 1), 2));
+        node.Step(AppendFrom(N2, 1, new EntryId(4, 1), 4));
 
         Assert.Equal([1L, 2L, 3L, 4L], node.Applied.Select(batch => batch.LastIndex));
         Assert.Equal(4, node.Raft.AppliedIndex);
@@ -25,8 +25,8 @@ public sealed class Figure2AllServersTests
     {
         Driver node = new Driver().Following(2, 1);
 
-        node.Step(Append(2, 1, 1, EntryId.Zero, 1, Batch(1, 1)));
-        node.Step(Append(2, 1, 1, new EntryId(1, 1), 1));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 1, Batch(1, 1)));
+        node.Step(AppendFrom(N2, 1, new EntryId(1, 1), 1));
         Assert.Single(node.Applied);
         Assert.Empty(node.SentTo<AppendEntriesResponse>(2));
 
@@ -37,17 +37,17 @@ public sealed class Figure2AllServersTests
 
     public static TheoryData<Message> OfTerm9() =>
     [
-        new VoteRequest(IdOf(2), IdOf(1), 9, EntryId.Zero),
-        new VoteResponse(IdOf(2), IdOf(1), 9, false),
-        new PreVoteResponse(IdOf(2), IdOf(1), 9, false),
-        Append(2, 1, 9, EntryId.Zero, 0),
-        new AppendEntriesResponse(IdOf(2), IdOf(1), 9, false, 0, 0, EntryId.Zero),
-        new Heartbeat(IdOf(2), IdOf(1), 9, 0, 0, -1, 0, 0),
-        new HeartbeatResponse(IdOf(2), IdOf(1), 9, 0, 0, 0),
-        new ReadIndexRequest(IdOf(2), IdOf(1), 9, new ReadId(1)),
-        new ReadIndexResponse(IdOf(2), IdOf(1), 9, new ReadId(1), 0),
-        new InstallSnapshot(IdOf(2), IdOf(1), 9, new SnapshotMetadata(new EntryId(5, 5), 0, ConfigurationOf(3), 1), 0, new byte[1]),
-        new InstallSnapshotResponse(IdOf(2), IdOf(1), 9, new EntryId(5, 5), 0),
+        new VoteRequest(N2, N1, 9, EntryId.Zero),
+        new VoteResponse(N2, N1, 9, false),
+        new PreVoteResponse(N2, N1, 9, false),
+        AppendFrom(N2, 9, EntryId.Zero, 0),
+        new AppendEntriesResponse(N2, N1, 9, false, 0, 0, EntryId.Zero),
+        HeartbeatFrom(N2, 9),
+        HeartbeatResponseFrom(N2, 9),
+        new ReadIndexRequest(N2, N1, 9, new ReadId(1)),
+        new ReadIndexResponse(N2, N1, 9, new ReadId(1), 0),
+        new InstallSnapshot(N2, N1, 9, new SnapshotMetadata(new EntryId(5, 5), 0, ConfigurationOf(3), 1), 0, new byte[1]),
+        new InstallSnapshotResponse(N2, N1, 9, new EntryId(5, 5), 0),
     ];
 
     [Theory]
@@ -77,7 +77,7 @@ public sealed class Figure2AllServersTests
     {
         var node = new Driver();
 
-        node.Step(new PreVoteRequest(IdOf(2), IdOf(1), 9, EntryId.Zero));
+        node.Step(new PreVoteRequest(N2, N1, 9, EntryId.Zero));
 
         Assert.Equal(0, node.Raft.Term);
         Assert.Empty(node.Writes);
@@ -92,9 +92,9 @@ public sealed class Figure2AllServersTests
         node.Sync();
 
         // Catalogue 4: from an earlier term of this same node, with the same indexes.
-        node.Step(new AppendEntriesResponse(IdOf(2), IdOf(1), 3, true, 1, 2, EntryId.Zero));
-        node.Step(new AppendEntriesResponse(IdOf(3), IdOf(1), 3, true, 1, 2, EntryId.Zero));
-        node.Step(new VoteResponse(IdOf(2), IdOf(1), 3, true));
+        node.Step(new AppendEntriesResponse(N2, N1, 3, true, 1, 2, EntryId.Zero));
+        node.Step(new AppendEntriesResponse(N3, N1, 3, true, 1, 2, EntryId.Zero));
+        node.Step(new VoteResponse(N2, N1, 3, true));
 
         Assert.Equal(commitIndex, node.Raft.CommitIndex);
         Assert.Equal(RaftRole.Leader, node.Raft.Role);
@@ -105,9 +105,9 @@ public sealed class Figure2AllServersTests
     {
         Driver node = new Driver(term: 1, votedFor: 2).Following(2, 1);
 
-        Assert.True(node.StepFor<AppendEntriesResponse>(Append(2, 1, 1, EntryId.Zero, 0)).Success);
-        Assert.Equal(7, node.StepFor<HeartbeatResponse>(new Heartbeat(IdOf(2), IdOf(1), 1, 0, 7, -1, 0, 0)).ReadRound);
-        Assert.False(node.StepFor<VoteResponse>(new VoteRequest(IdOf(3), IdOf(1), 1, EntryId.Zero)).VoteGranted);
+        Assert.True(node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 1, EntryId.Zero, 0)).Success);
+        Assert.Equal(7, node.StepFor<HeartbeatResponse>(new Heartbeat(N2, N1, 1, 0, 7, -1, 0, 0)).ReadRound);
+        Assert.False(node.StepFor<VoteResponse>(new VoteRequest(N3, N1, 1, EntryId.Zero)).VoteGranted);
     }
 
     [Fact]
@@ -129,7 +129,7 @@ public sealed class Figure2AllServersTests
         for (int i = 0; i < 20; i++)
         {
             node.Elapse(900);
-            node.Step(i % 2 == 0 ? new Heartbeat(IdOf(2), IdOf(1), 1, 0, 0, -1, 0, 0) : Append(2, 1, 1, EntryId.Zero, 0));
+            node.Step(i % 2 == 0 ? HeartbeatFrom(N2, 1) : AppendFrom(N2, 1, EntryId.Zero, 0));
             Assert.Equal(RaftRole.Follower, node.Raft.Role);
         }
     }
@@ -142,7 +142,7 @@ public sealed class Figure2AllServersTests
         for (uint term = 1; term <= 10; term++)
         {
             node.Elapse(900);
-            node.Step(new VoteRequest(IdOf(2), IdOf(1), term, EntryId.Zero));
+            node.Step(new VoteRequest(N2, N1, term, EntryId.Zero));
             node.Sync();
             Assert.Equal(RaftRole.Follower, node.Raft.Role);
         }
@@ -154,28 +154,28 @@ public sealed class Figure2AllServersTests
     {
         for (ulong seed = 1; seed <= 20; seed++)
         {
-            var node = new Driver(logTerms: [1], options: new RaftOptions { Id = IdOf(1), Seed = seed });
+            var node = new Driver(logTerms: [1], options: new RaftOptions { Id = N1, Seed = seed });
             node.Elapse(900);
-            node.Step(new VoteRequest(IdOf(2), IdOf(1), 2, EntryId.Zero));
+            node.Step(new VoteRequest(N2, N1, 2, EntryId.Zero));
             node.Sync();
 
             node.Elapse(1100);
 
-            Assert.Equal((RaftRole.PreCandidate, 2L), (node.Raft.Role, node.Raft.Term));
+            node.AssertRole(RaftRole.PreCandidate, term: 2);
         }
     }
 
     private static Driver PreCandidate()
     {
         var node = new Driver();
-        node.ElapseUntil(() => node.Raft.Role == RaftRole.PreCandidate);
+        node.ElapseUntil(RaftRole.PreCandidate);
         return node;
     }
 
     private static Driver Candidate()
     {
         Driver node = PreCandidate();
-        node.Step(new PreVoteResponse(IdOf(2), IdOf(1), 1, true));
+        node.Step(new PreVoteResponse(N2, N1, 1, true));
         Assert.Equal(RaftRole.Candidate, node.Raft.Role);
         return node;
     }

@@ -14,7 +14,7 @@ public sealed class Figure2AppendEntriesTests
     {
         var node = new Driver(term: 5, logTerms: [1]);
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(Append(2, 1, 4, new EntryId(1, 1), 1, Batch(2, 4)));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 4, new EntryId(1, 1), 1, Batch(2, 4)));
 
         Assert.False(response.Success);
         Assert.Equal(5, response.Term);
@@ -30,7 +30,7 @@ public sealed class Figure2AppendEntriesTests
         Driver node = new Driver(logTerms: [1, 1, 2]).Following(2, 4);
 
         AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(
-            Append(2, 1, 4, new EntryId(prevLogIndex, prevLogTerm), 0, Batch(prevLogIndex + 1, 4)));
+            AppendFrom(N2, 4, new EntryId(prevLogIndex, prevLogTerm), 0, Batch(prevLogIndex + 1, 4)));
 
         Assert.False(response.Success);
         Assert.Equal(prevLogIndex, response.PrevLogIndex);
@@ -42,7 +42,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver().Following(2, 1);
 
-        node.Step(Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1)));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1)));
         node.Sync();
 
         Assert.Equal(1, node.Only<AppendEntriesResponse>().MatchIndex);
@@ -54,7 +54,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver().Following(2, 1);
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(Append(2, 1, 1, new EntryId(1, 1), 0, Batch(2, 1)));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 1, new EntryId(1, 1), 0, Batch(2, 1)));
 
         Assert.False(response.Success);
         Assert.Equal(EntryId.Zero, response.Hint);
@@ -65,7 +65,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver(logTerms: [1, 1, 2, 2, 2]).Following(2, 4);
 
-        node.Step(Append(2, 1, 4, new EntryId(2, 1), 0, Batch(3, 3)));
+        node.Step(AppendFrom(N2, 4, new EntryId(2, 1), 0, Batch(3, 3)));
 
         PersistRequest write = Assert.Single(node.Writes);
         Assert.Equal(3, write.TruncateFrom);
@@ -80,7 +80,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver(logTerms: [1, 1, 2, 2, 2]).Following(2, 4);
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(Append(2, 1, 4, new EntryId(1, 1), 0, Batch(2, 1)));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 4, new EntryId(1, 1), 0, Batch(2, 1)));
 
         Assert.Equal(new EntryId(5, 2), node.Raft.LastEntry);
         Assert.Equal(5, node.Raft.DurableIndex);
@@ -93,7 +93,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver(logTerms: [1, 1]).Following(2, 1);
 
-        node.Step(Append(2, 1, 1, new EntryId(1, 1), 0, Batch(2, 1), Batch(3, 1), Batch(4, 1)));
+        node.Step(AppendFrom(N2, 1, new EntryId(1, 1), 0, Batch(2, 1), Batch(3, 1), Batch(4, 1)));
 
         Assert.Equal([3L, 4L], Assert.Single(node.Writes).Batches.Select(batch => batch.FirstIndex));
         node.Sync();
@@ -106,11 +106,11 @@ public sealed class Figure2AppendEntriesTests
         Driver node = new Driver(logTerms: [1, 1, 1, 1]).Following(2, 2);
 
         // Entries 3 and 4 may conflict with the leader's: this message only proves entry 2.
-        node.Step(Append(2, 1, 2, new EntryId(1, 1), 4, Batch(2, 1)));
+        node.Step(AppendFrom(N2, 2, new EntryId(1, 1), 4, Batch(2, 1)));
         Assert.Equal(2, node.Raft.CommitIndex);
 
         // This one proves the rest. The leader had committed entry 4 before, even if this message was sent earlier.
-        node.Step(Append(2, 1, 2, new EntryId(4, 1), 3));
+        node.Step(AppendFrom(N2, 2, new EntryId(4, 1), 3));
         Assert.Equal(4, node.Raft.CommitIndex);
     }
 
@@ -119,7 +119,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver(logTerms: [1, 1, 1], commitIndex: 3).Following(2, 2);
 
-        node.Step(Append(2, 1, 2, new EntryId(3, 1), 1));
+        node.Step(AppendFrom(N2, 2, new EntryId(3, 1), 1));
 
         Assert.Equal(3, node.Raft.CommitIndex);
     }
@@ -129,7 +129,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver(logTerms: [1, 1]).Following(2, 1);
 
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 1, 2, 0, -1, 0, 99));
+        node.Step(new Heartbeat(N2, N1, 1, 2, 0, -1, 0, 99));
 
         Assert.Equal(2, node.Raft.CommitIndex);
     }
@@ -138,9 +138,9 @@ public sealed class Figure2AppendEntriesTests
     public void Step5_HeartbeatWithFullCommitIndex_CommitsWhatIsKnownToMatch()
     {
         Driver node = new Driver(logTerms: [1, 1, 1]).Following(2, 2);
-        node.Step(Append(2, 1, 2, new EntryId(1, 1), 0, Batch(2, 1)));
+        node.Step(AppendFrom(N2, 2, new EntryId(1, 1), 0, Batch(2, 1)));
 
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 2, 0, 0, -1, 0, CommitAtEcho: 3));
+        node.Step(new Heartbeat(N2, N1, 2, 0, 0, -1, 0, CommitAtEcho: 3));
 
         Assert.Equal(2, node.Raft.CommitIndex); // entry 3 may conflict with the leader's
     }
@@ -150,9 +150,9 @@ public sealed class Figure2AppendEntriesTests
     public void Step5_HeartbeatBeyondDurableIndex_StopsNode()
     {
         Driver node = new Driver(logTerms: [1]).Following(2, 1);
-        node.Step(Append(2, 1, 1, new EntryId(1, 1), 1, Batch(2, 1)));
+        node.Step(AppendFrom(N2, 1, new EntryId(1, 1), 1, Batch(2, 1)));
 
-        LostEntriesException lost = Assert.Throws<LostEntriesException>(() => node.Raft.Step(new Heartbeat(IdOf(2), IdOf(1), 1, 2, 0, -1, 0, 99)));
+        LostEntriesException lost = Assert.Throws<LostEntriesException>(() => node.Raft.Step(new Heartbeat(N2, N1, 1, 2, 0, -1, 0, 99)));
 
         Assert.Contains("to entry 2, but the log ends at entry 1", lost.Message);
         Assert.Equal(1, node.Raft.CommitIndex);
@@ -163,7 +163,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver(logTerms: [1]).Following(2, 3);
 
-        HeartbeatResponse response = node.StepFor<HeartbeatResponse>(new Heartbeat(IdOf(3), IdOf(1), 2, 2, 7, -1, 0, 99));
+        HeartbeatResponse response = node.StepFor<HeartbeatResponse>(new Heartbeat(N3, N1, 2, 2, 7, -1, 0, 99));
 
         Assert.Equal((3, 0), (response.Term, response.ReadRound));
     }
@@ -173,7 +173,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver().Following(2, 1);
 
-        node.Step(Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1)));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1)));
         Assert.Empty(node.Sent);
 
         node.Sync();
@@ -185,11 +185,11 @@ public sealed class Figure2AppendEntriesTests
     public void Results_RepeatedRequest_GetsAResponseOnlyOnceDurable()
     {
         Driver node = new Driver().Following(2, 1);
-        AppendEntries append = Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1));
+        AppendEntries append = AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1));
         node.Step(append);
 
         node.Step(append);
-        node.Step(Append(2, 1, 1, new EntryId(1, 1), 0));
+        node.Step(AppendFrom(N2, 1, new EntryId(1, 1), 0));
         Assert.Empty(node.Sent);
         Assert.Single(node.Writes);
 
@@ -203,9 +203,9 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver().Following(2, 1);
 
-        node.Raft.Step(Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1)));
-        node.Raft.Step(Append(2, 1, 1, new EntryId(1, 1), 0, Batch(2, 1)));
-        node.Raft.Step(Append(2, 1, 1, new EntryId(2, 1), 0, Batch(3, 1)));
+        node.Raft.Step(AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1)));
+        node.Raft.Step(AppendFrom(N2, 1, new EntryId(1, 1), 0, Batch(2, 1)));
+        node.Raft.Step(AppendFrom(N2, 1, new EntryId(2, 1), 0, Batch(3, 1)));
         node.Take();
 
         Assert.Equal(3, Assert.Single(node.Writes).Batches.Count);
@@ -225,7 +225,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver(logTerms: [1, 1, 1, 2, 2, 3]).Following(2, 9);
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(Append(2, 1, 9, new EntryId(prevLogIndex, prevLogTerm), 0));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 9, new EntryId(prevLogIndex, prevLogTerm), 0));
 
         Assert.False(response.Success);
         Assert.Equal(new EntryId(hintIndex, hintTerm), response.Hint);
@@ -238,11 +238,11 @@ public sealed class Figure2AppendEntriesTests
         ReadOnlyMemory<byte>[] three = [new byte[1], new byte[1], new byte[1]];
         EntryBatch old = EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, three);
         EntryBatch replacing = EntryBatch.Seal(new EntryId(1, 2), 0, EntryKind.Command, three.AsSpan(0, 2));
-        node.Step(Append(2, 1, 2, EntryId.Zero, 0, old));
+        node.Step(AppendFrom(N2, 2, EntryId.Zero, 0, old));
         node.Sync();
         Assert.Equal(new EntryId(3, 1), node.Raft.LastEntry);
 
-        node.Step(Append(2, 1, 2, EntryId.Zero, 1, replacing));
+        node.Step(AppendFrom(N2, 2, EntryId.Zero, 1, replacing));
 
         Assert.Equal(new EntryId(2, 2), node.Raft.LastEntry);
         Assert.Equal(1, node.Writes.Single().TruncateFrom);

@@ -12,7 +12,7 @@ public sealed class Figure2CandidateTests
     {
         Driver node = Candidate(5, logTerms: [1, 1]);
 
-        Assert.Equal(new HardState(2, IdOf(1)), Assert.Single(node.Writes).HardState);
+        Assert.Equal(new HardState(2, N1), Assert.Single(node.Writes).HardState);
         node.Sync();
         List<VoteRequest> requests = [.. node.Sent.OfType<VoteRequest>()];
         Assert.Equal([2u, 3u, 4u, 5u], requests.Select(request => request.To.Value));
@@ -26,7 +26,7 @@ public sealed class Figure2CandidateTests
         Driver node = Candidate(3);
 
         Assert.Empty(node.Sent);
-        node.Step(new VoteResponse(IdOf(2), IdOf(1), 1, true));
+        node.Step(new VoteResponse(N2, N1, 1, true));
         Assert.Equal(RaftRole.Candidate, node.Raft.Role);
 
         node.Sync();
@@ -49,7 +49,7 @@ public sealed class Figure2CandidateTests
         for (uint voter = 2; voter < 2 + needed; voter++)
         {
             Assert.Equal(RaftRole.Candidate, node.Raft.Role);
-            node.Step(new VoteResponse(IdOf(voter), IdOf(1), 1, true));
+            node.Step(new VoteResponse(IdOf(voter), N1, 1, true));
         }
 
         Assert.Equal(RaftRole.Leader, node.Raft.Role);
@@ -61,8 +61,8 @@ public sealed class Figure2CandidateTests
         Driver node = Candidate(5);
         node.Sync();
 
-        node.Step(new VoteResponse(IdOf(2), IdOf(1), 1, true));
-        node.Step(new VoteResponse(IdOf(2), IdOf(1), 1, true));
+        node.Step(new VoteResponse(N2, N1, 1, true));
+        node.Step(new VoteResponse(N2, N1, 1, true));
 
         Assert.Equal(RaftRole.Candidate, node.Raft.Role);
     }
@@ -73,12 +73,12 @@ public sealed class Figure2CandidateTests
         Driver node = Candidate(3);
         node.Sync();
 
-        node.Step(Append(2, 1, 1, EntryId.Zero, 0));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 0));
 
-        Assert.Equal((RaftRole.Follower, IdOf(2)), (node.Raft.Role, node.Raft.Leader));
+        Assert.Equal((RaftRole.Follower, N2), (node.Raft.Role, node.Raft.Leader));
 
         // Catalogue 3: the vote of this term stays given.
-        Assert.False(node.StepFor<VoteResponse>(new VoteRequest(IdOf(3), IdOf(1), 1, EntryId.Zero)).VoteGranted);
+        Assert.False(node.StepFor<VoteResponse>(new VoteRequest(N3, N1, 1, EntryId.Zero)).VoteGranted);
     }
 
     [Fact]
@@ -90,10 +90,10 @@ public sealed class Figure2CandidateTests
 
         node.Elapse(2000);
 
-        Assert.Equal((RaftRole.PreCandidate, 1L), (node.Raft.Role, node.Raft.Term));
+        node.AssertRole(RaftRole.PreCandidate, term: 1);
         Assert.All(node.Sent.OfType<PreVoteRequest>(), request => Assert.Equal(2, request.Term));
-        node.Step(new PreVoteResponse(IdOf(2), IdOf(1), 2, true));
-        Assert.Equal((RaftRole.Candidate, 2L), (node.Raft.Role, node.Raft.Term));
+        node.Step(new PreVoteResponse(N2, N1, 2, true));
+        node.AssertRole(RaftRole.Candidate, term: 2);
     }
 
     // §5.5 of the paper: requests are retried, but not to nodes that have responded.
@@ -102,12 +102,12 @@ public sealed class Figure2CandidateTests
     {
         Driver node = Candidate(3);
         node.Sync();
-        node.Step(new VoteResponse(IdOf(2), IdOf(1), 1, false));
+        node.Step(new VoteResponse(N2, N1, 1, false));
         node.Forget();
 
         node.Elapse(100);
 
-        Assert.Equal(IdOf(3), node.Only<VoteRequest>().To);
+        Assert.Equal(N3, node.Only<VoteRequest>().To);
     }
 
     [Fact]
@@ -130,7 +130,7 @@ public sealed class Figure2CandidateTests
         node.ElapseUntil(() => node.Raft.Role != RaftRole.Follower);
         foreach (uint voter in node.Others())
         {
-            node.Step(new PreVoteResponse(IdOf(voter), IdOf(1), node.Raft.Term + 1, true));
+            node.Step(new PreVoteResponse(IdOf(voter), N1, node.Raft.Term + 1, true));
         }
 
         Assert.Equal(RaftRole.Candidate, node.Raft.Role);

@@ -32,7 +32,7 @@ public sealed class Figure2LeaderTests
         for (int i = 0; i < 5; i++)
         {
             node.Elapse(100);
-            node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
+            node.Step(HeartbeatResponseFrom(N2, 1));
         }
 
         Assert.Equal(5, node.SentTo<Heartbeat>(2).Count());
@@ -43,7 +43,7 @@ public sealed class Figure2LeaderTests
     [Fact]
     public void Heartbeat_WindowFull_IsStillSent()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = IdOf(1), Seed = 1, MaxInflightMessages = 1 }).Elected();
+        Driver node = new Driver(options: new RaftOptions { Id = N1, Seed = 1, MaxInflightMessages = 1 }).Elected();
         node.Propose("a");
         node.Propose("b");
         Assert.Single(node.SentTo<AppendEntries>(2));
@@ -208,7 +208,7 @@ public sealed class Figure2LeaderTests
     {
         Driver node = Leader();
 
-        node.Step(Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1)));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1)));
 
         Assert.Equal(RaftRole.Leader, node.Raft.Role);
         Assert.Equal(1, node.Raft.DroppedMessages);

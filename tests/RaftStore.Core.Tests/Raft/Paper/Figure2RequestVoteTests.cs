@@ -12,7 +12,7 @@ public sealed class Figure2RequestVoteTests
     {
         var node = new Driver(term: 5);
 
-        VoteResponse response = node.StepFor<VoteResponse>(new VoteRequest(IdOf(2), IdOf(1), 4, new EntryId(9, 4)));
+        VoteResponse response = node.StepFor<VoteResponse>(new VoteRequest(N2, N1, 4, new EntryId(9, 4)));
 
         Assert.False(response.VoteGranted);
         Assert.Equal(5, response.Term);
@@ -30,7 +30,7 @@ public sealed class Figure2RequestVoteTests
     {
         var node = new Driver(logTerms: [1, 2, 2]);
 
-        node.Step(new VoteRequest(IdOf(2), IdOf(1), 7, new EntryId(lastLogIndex, lastLogTerm)));
+        node.Step(new VoteRequest(N2, N1, 7, new EntryId(lastLogIndex, lastLogTerm)));
         node.Sync();
 
         Assert.Equal(isGranted, node.Only<VoteResponse>().VoteGranted);
@@ -40,13 +40,13 @@ public sealed class Figure2RequestVoteTests
     public void Step2_VotedForAnother_RefusedUntilNextTerm()
     {
         var node = new Driver();
-        node.Step(new VoteRequest(IdOf(2), IdOf(1), 1, EntryId.Zero));
+        node.Step(new VoteRequest(N2, N1, 1, EntryId.Zero));
         node.Sync();
 
-        Assert.False(node.StepFor<VoteResponse>(new VoteRequest(IdOf(3), IdOf(1), 1, EntryId.Zero)).VoteGranted);
+        Assert.False(node.StepFor<VoteResponse>(new VoteRequest(N3, N1, 1, EntryId.Zero)).VoteGranted);
 
         node.Forget();
-        node.Step(new VoteRequest(IdOf(3), IdOf(1), 2, EntryId.Zero));
+        node.Step(new VoteRequest(N3, N1, 2, EntryId.Zero));
         node.Sync();
         Assert.True(node.Only<VoteResponse>().VoteGranted);
     }
@@ -55,7 +55,7 @@ public sealed class Figure2RequestVoteTests
     public void Step2_SameCandidateAgain_GrantedWithoutAnotherWrite()
     {
         var node = new Driver();
-        var request = new VoteRequest(IdOf(2), IdOf(1), 1, EntryId.Zero);
+        var request = new VoteRequest(N2, N1, 1, EntryId.Zero);
         node.Step(request);
         node.Sync();
 
@@ -68,7 +68,7 @@ public sealed class Figure2RequestVoteTests
     public void Results_GrantedVote_SentOnlyOnceDurable()
     {
         var node = new Driver();
-        var request = new VoteRequest(IdOf(2), IdOf(1), 1, EntryId.Zero);
+        var request = new VoteRequest(N2, N1, 1, EntryId.Zero);
 
         node.Step(request);
         node.Step(request); // repeated while the write is under way
@@ -84,10 +84,10 @@ public sealed class Figure2RequestVoteTests
     public void Step2_OwnLastEntryNotDurable_StillCompared()
     {
         Driver node = new Driver(logTerms: [1]).Following(2, 2);
-        node.Step(Append(2, 1, 2, new EntryId(1, 1), 0, Batch(2, 2)));
+        node.Step(AppendFrom(N2, 2, new EntryId(1, 1), 0, Batch(2, 2)));
         node.Elapse(1000);
 
-        VoteResponse response = node.StepFor<VoteResponse>(new VoteRequest(IdOf(3), IdOf(1), 2, new EntryId(1, 1)));
+        VoteResponse response = node.StepFor<VoteResponse>(new VoteRequest(N3, N1, 2, new EntryId(1, 1)));
 
         Assert.False(response.VoteGranted);
     }

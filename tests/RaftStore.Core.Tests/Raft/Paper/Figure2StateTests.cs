@@ -25,10 +25,10 @@ public sealed class Figure2StateTests
     {
         var node = new Driver();
 
-        node.Step(new VoteRequest(IdOf(2), IdOf(1), 7, EntryId.Zero));
+        node.Step(new VoteRequest(N2, N1, 7, EntryId.Zero));
 
         PersistRequest write = Assert.Single(node.Writes);
-        Assert.Equal(new HardState(7, IdOf(2)), write.HardState);
+        Assert.Equal(new HardState(7, N2), write.HardState);
         Assert.Empty(node.Sent);
         node.Sync();
         Assert.True(node.Only<VoteResponse>().VoteGranted);
@@ -44,8 +44,8 @@ public sealed class Figure2StateTests
         Assert.Equal(3, node.Raft.DurableIndex);
 
         // The vote of term 9 is given: another candidate does not get it, but the same one may ask again.
-        Assert.False(node.StepFor<VoteResponse>(new VoteRequest(IdOf(2), IdOf(1), 9, new EntryId(5, 8))).VoteGranted);
-        Assert.True(node.StepFor<VoteResponse>(new VoteRequest(IdOf(3), IdOf(1), 9, new EntryId(5, 8))).VoteGranted);
+        Assert.False(node.StepFor<VoteResponse>(new VoteRequest(N2, N1, 9, new EntryId(5, 8))).VoteGranted);
+        Assert.True(node.StepFor<VoteResponse>(new VoteRequest(N3, N1, 9, new EntryId(5, 8))).VoteGranted);
     }
 
     [Fact]
@@ -53,7 +53,7 @@ public sealed class Figure2StateTests
     {
         var initial = new RaftInitialState { Configuration = ConfigurationOf(3), HardState = new HardState(1, NodeId.None), Batches = [Batch(1, 2)] };
 
-        Assert.Throws<RaftInvariantException>(() => new RaftNode(new RaftOptions { Id = IdOf(1), Seed = 1 }, initial));
+        Assert.Throws<RaftInvariantException>(() => new RaftNode(new RaftOptions { Id = N1, Seed = 1 }, initial));
     }
 
     [Fact]
@@ -79,11 +79,11 @@ public sealed class Figure2StateTests
 
         // A second leader's first message shows nextIndex: PrevLog is the last entry before its own no-op.
         var again = new Driver(logTerms: [1, 1]);
-        again.ElapseUntil(() => again.Raft.Role == RaftRole.PreCandidate);
-        again.Step(new PreVoteResponse(IdOf(2), IdOf(1), 2, true));
+        again.ElapseUntil(RaftRole.PreCandidate);
+        again.Step(new PreVoteResponse(N2, N1, 2, true));
         again.Sync();
         again.Forget();
-        again.Step(new VoteResponse(IdOf(2), IdOf(1), 2, true));
+        again.Step(new VoteResponse(N2, N1, 2, true));
         Assert.All(again.Sent.OfType<AppendEntries>(), append => Assert.Equal(new EntryId(2, 1), append.PrevLog));
         Assert.Equal(2, again.Sent.OfType<AppendEntries>().Count());
     }

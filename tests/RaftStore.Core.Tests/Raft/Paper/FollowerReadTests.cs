@@ -11,7 +11,7 @@ public sealed class FollowerReadTests
 {
     private static readonly ReadId Id = new(5);
 
-    private static ReadIndexRequest FollowerRequest => new(IdOf(2), IdOf(1), 1, Id);
+    private static ReadIndexRequest FollowerRequest => new(N2, N1, 1, Id);
 
     [Fact]
     public void FollowerRequest_OfOneOfThreeVoters_GetsAResponseWithoutARound()
@@ -27,7 +27,7 @@ public sealed class FollowerReadTests
     {
         Driver node = new Driver(logTerms: [1]).Elected(noOpCommitted: false);
 
-        node.Step(new ReadIndexRequest(IdOf(2), IdOf(1), node.Raft.Term, Id));
+        node.Step(new ReadIndexRequest(N2, N1, node.Raft.Term, Id));
 
         Assert.Empty(node.Sent.OfType<ReadIndexResponse>());
     }
@@ -49,7 +49,7 @@ public sealed class FollowerReadTests
     public void FollowerRequest_OfALearner_NeedsARound()
     {
         Member[] members = [.. ConfigurationOf(4).Members];
-        Configuration configuration = new([members[0], members[2], members[3]], outgoing: [], learners: [members[1]], IdOf(5));
+        Configuration configuration = new([members[0], members[2], members[3]], outgoing: [], learners: [members[1]], N5);
         Driver node = new Driver(size: 4, configuration: configuration).Elected();
         node.Forget();
 
@@ -64,7 +64,7 @@ public sealed class FollowerReadTests
     {
         Driver node = new Driver().Elected();
 
-        node.Step(new ReadIndexRequest(IdOf(2), IdOf(1), 2, Id));
+        node.Step(new ReadIndexRequest(N2, N1, 2, Id));
 
         Assert.Equal(RaftRole.Follower, node.Raft.Role);
         Assert.DoesNotContain(node.Sent.OfType<ReadIndexResponse>(), response => response.Index >= 0);

@@ -28,18 +28,18 @@ public sealed class JointConsensusTests
     public void Section4_3_JointConfiguration_ElectionNeedsBothMajorities()
     {
         var candidate = new Driver(configuration: Joint([1, 2, 3], [1, 4, 5]));
-        candidate.ElapseUntil(() => candidate.Raft.Role == RaftRole.PreCandidate);
+        candidate.ElapseUntil(RaftRole.PreCandidate);
         foreach (uint voter in (uint[])[2, 3, 4])
         {
             candidate.Step(new PreVoteResponse(Driver.IdOf(voter), candidate.Id, 1, true));
         }
 
         candidate.Sync();
-        candidate.Step(new VoteResponse(Driver.IdOf(2), candidate.Id, 1, true));
-        candidate.Step(new VoteResponse(Driver.IdOf(3), candidate.Id, 1, true));
+        candidate.Step(new VoteResponse(N2, candidate.Id, 1, true));
+        candidate.Step(new VoteResponse(N3, candidate.Id, 1, true));
         Assert.Equal(RaftRole.Candidate, candidate.Raft.Role);
 
-        candidate.Step(new VoteResponse(Driver.IdOf(5), candidate.Id, 1, true));
+        candidate.Step(new VoteResponse(N5, candidate.Id, 1, true));
 
         Assert.Equal(RaftRole.Leader, candidate.Raft.Role);
     }
@@ -50,13 +50,13 @@ public sealed class JointConsensusTests
         // Voters 1,2,3 become 1,2,3,4: two of the three are no majority of the four.
         Driver leader = MembershipTests.WithLearner();
         leader.KeepUp(500, 2, 3, 4);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new LearnerPromotion(Driver.IdOf(4))).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new LearnerPromotion(N4)).Status);
         leader.ReadIndex();
         Heartbeat round = leader.Sent.OfType<Heartbeat>().Last();
 
-        leader.Step(new HeartbeatResponse(Driver.IdOf(2), leader.Id, leader.Raft.Term, round.ReadRound, 1, 0));
+        leader.Step(new HeartbeatResponse(N2, leader.Id, leader.Raft.Term, round.ReadRound, 1, 0));
         Assert.Empty(leader.Confirmed);
-        leader.Step(new HeartbeatResponse(Driver.IdOf(4), leader.Id, leader.Raft.Term, round.ReadRound, 1, 0));
+        leader.Step(new HeartbeatResponse(N4, leader.Id, leader.Raft.Term, round.ReadRound, 1, 0));
 
         Assert.Single(leader.Confirmed);
     }
@@ -77,7 +77,7 @@ public sealed class JointConsensusTests
         Driver leader = new Driver(5).Elected();
         leader.KeepUp(200, 2, 3, 4, 5);
 
-        MembershipResult result = leader.Change(new MemberRemoval(Driver.IdOf(5), Force: false));
+        MembershipResult result = leader.Change(new MemberRemoval(N5, Force: false));
         Assert.True(leader.Raft.Configuration.IsJoint);
         leader.Sync();
         leader.Acknowledge(2, result.Index);
@@ -111,12 +111,12 @@ public sealed class JointConsensusTests
     {
         Driver promoting = MembershipTests.WithLearner();
         promoting.KeepUp(500, 2, 3, 4);
-        Assert.Equal(MembershipStatus.Appended, promoting.Change(new LearnerPromotion(Driver.IdOf(4))).Status);
+        Assert.Equal(MembershipStatus.Appended, promoting.Change(new LearnerPromotion(N4)).Status);
         Assert.True(promoting.Raft.Configuration.IsJoint);
 
         Driver removing = new Driver().Elected();
         removing.KeepUp(200, 2, 3);
-        Assert.Equal(MembershipStatus.Appended, removing.Change(new MemberRemoval(Driver.IdOf(3), Force: false)).Status);
+        Assert.Equal(MembershipStatus.Appended, removing.Change(new MemberRemoval(N3, Force: false)).Status);
         Assert.True(removing.Raft.Configuration.IsJoint);
     }
 
@@ -130,7 +130,7 @@ public sealed class JointConsensusTests
     private static Driver LeaderOf(Configuration joint)
     {
         var leader = new Driver(term: 1, configuration: joint);
-        leader.ElapseUntil(() => leader.Raft.Role == RaftRole.PreCandidate);
+        leader.ElapseUntil(RaftRole.PreCandidate);
         NodeId[] others = [.. joint.AllVoterIds.Where(id => id != leader.Id)];
         foreach (NodeId voter in others)
         {

@@ -14,8 +14,8 @@ public sealed class LeadershipTransferTests
 
         Assert.Equal(TransferStatus.Started, leader.Transfer(3));
 
-        Assert.Equal(Driver.IdOf(3), leader.Only<TimeoutNow>().To);
-        Assert.Equal(Driver.IdOf(3), leader.Raft.TransferTarget);
+        Assert.Equal(N3, leader.Only<TimeoutNow>().To);
+        Assert.Equal(N3, leader.Raft.TransferTarget);
     }
 
     [Fact]
@@ -38,7 +38,7 @@ public sealed class LeadershipTransferTests
         leader.Transfer(3);
 
         Assert.Equal(ProposeStatus.NotLeader, leader.Propose("x").Status);
-        Assert.Equal(MembershipStatus.NotLeader, leader.Change(new MemberRemoval(Driver.IdOf(2), Force: false)).Status);
+        Assert.Equal(MembershipStatus.NotLeader, leader.Change(new MemberRemoval(N2, Force: false)).Status);
         Assert.Equal(TransferStatus.Pending, leader.Transfer(2));
     }
 
@@ -65,7 +65,7 @@ public sealed class LeadershipTransferTests
 
         Assert.Empty(leader.Confirmed);
         Heartbeat round = leader.SentTo<Heartbeat>(2).Last();
-        leader.Step(new HeartbeatResponse(Driver.IdOf(2), leader.Id, leader.Raft.Term, round.ReadRound, 1, 0));
+        leader.Step(new HeartbeatResponse(N2, leader.Id, leader.Raft.Term, round.ReadRound, 1, 0));
         Assert.Single(leader.Confirmed);
     }
 
@@ -74,7 +74,7 @@ public sealed class LeadershipTransferTests
     {
         Driver follower = new Driver(id: 2).Following(1, 1);
 
-        follower.Step(new TimeoutNow(Driver.IdOf(1), follower.Id, 1));
+        follower.Step(new TimeoutNow(N1, follower.Id, 1));
         Assert.Equal(RaftRole.Candidate, follower.Raft.Role);
         follower.Sync();
 
@@ -87,18 +87,18 @@ public sealed class LeadershipTransferTests
     {
         Driver follower = new Driver(id: 2).Following(1, 5);
 
-        follower.Step(new TimeoutNow(Driver.IdOf(3), follower.Id, 4));
+        follower.Step(new TimeoutNow(N3, follower.Id, 4));
 
-        Assert.Equal((RaftRole.Follower, 5L), (follower.Raft.Role, follower.Raft.Term));
+        follower.AssertRole(RaftRole.Follower, term: 5);
     }
 
     [Fact]
     public void Section3_10_TimeoutNowForALearner_Ignored()
     {
-        var configuration = new Configuration([.. Driver.ConfigurationOf(2).Voters], [], [new Member(Driver.IdOf(3), "n3", "", "")], NodeId.None);
+        var configuration = new Configuration([.. Driver.ConfigurationOf(2).Voters], [], [new Member(N3, "n3", "", "")], NodeId.None);
         Driver learner = new Driver(id: 3, configuration: configuration).Following(1, 1);
 
-        learner.Step(new TimeoutNow(Driver.IdOf(1), learner.Id, 1));
+        learner.Step(new TimeoutNow(N1, learner.Id, 1));
 
         Assert.Equal(RaftRole.Follower, learner.Raft.Role);
     }
@@ -108,7 +108,7 @@ public sealed class LeadershipTransferTests
     {
         Driver follower = new Driver(id: 2).Following(1, 1);
 
-        follower.Step(new VoteRequest(Driver.IdOf(3), follower.Id, 2, EntryId.Zero, IsTransfer: true));
+        follower.Step(new VoteRequest(N3, follower.Id, 2, EntryId.Zero, IsTransfer: true));
         follower.Sync();
 
         Assert.True(follower.Only<VoteResponse>().VoteGranted);
@@ -121,8 +121,8 @@ public sealed class LeadershipTransferTests
         leader.KeepUp(1100, 2);
         Assert.Equal(TransferStatus.Lagging, leader.Transfer(3));
 
-        leader.Step(new HeartbeatResponse(Driver.IdOf(3), leader.Id, leader.Raft.Term, 0, 1, 0));
-        leader.Raft.PeerUnreachable(Driver.IdOf(3));
+        leader.Step(new HeartbeatResponse(N3, leader.Id, leader.Raft.Term, 0, 1, 0));
+        leader.Raft.PeerUnreachable(N3);
         leader.Take();
         Assert.Equal(TransferStatus.Lagging, leader.Transfer(3));
     }
@@ -146,7 +146,7 @@ public sealed class LeadershipTransferTests
 
         Assert.Equal(TransferStatus.Started, leader.Transfer(0));
 
-        Assert.Equal(Driver.IdOf(3), leader.Raft.TransferTarget);
+        Assert.Equal(N3, leader.Raft.TransferTarget);
     }
 
     [Fact]

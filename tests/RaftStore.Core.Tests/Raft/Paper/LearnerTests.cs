@@ -49,7 +49,7 @@ public sealed class LearnerTests
         learner.Step(Driver.Append(1, 4, 1, EntryId.Zero, 0, MembershipTests.ConfigurationBatch(1, 1, MembershipTests.WithLearner().Raft.Configuration)));
         learner.Sync();
         learner.Elapse(4001);
-        learner.ElapseUntil(() => learner.Raft.Role == RaftRole.PreCandidate);
+        learner.ElapseUntil(RaftRole.PreCandidate);
         void Vote(uint voter)
             => learner.Step(learner.Raft.Role == RaftRole.PreCandidate
             ? new PreVoteResponse(Driver.IdOf(voter), learner.Id, 2, true) : new VoteResponse(Driver.IdOf(voter), learner.Id, 2, true));
@@ -68,7 +68,7 @@ public sealed class LearnerTests
         learner.Acknowledge(2, 2);
 
         Assert.Equal((RaftRole.Follower, 2L), (learner.Raft.Role, learner.Raft.CommitIndex));
-        Assert.Equal(Driver.IdOf(1), learner.Only<TimeoutNow>().To);
+        Assert.Equal(N1, learner.Only<TimeoutNow>().To);
     }
 
     // No log has the members it was told when it joined, so there is nothing that others might lack.
@@ -82,7 +82,7 @@ public sealed class LearnerTests
             learner.Elapse(10);
         }
 
-        Assert.Equal((RaftRole.Follower, 0L), (learner.Raft.Role, learner.Raft.Term));
+        learner.AssertRole(RaftRole.Follower, term: 0);
         Assert.Empty(learner.Sent);
     }
 
@@ -103,7 +103,7 @@ public sealed class LearnerTests
 
         leader.KeepUp(500, 2, 3);
 
-        Assert.Equal(MembershipStatus.NotCaughtUp, leader.Change(new LearnerPromotion(Driver.IdOf(4))).Status);
+        Assert.Equal(MembershipStatus.NotCaughtUp, leader.Change(new LearnerPromotion(N4)).Status);
     }
 
     [Fact]
@@ -114,15 +114,15 @@ public sealed class LearnerTests
         {
             leader.Propose("x");
             leader.KeepUp(50, 2, 3);
-            leader.Step(new HeartbeatResponse(Driver.IdOf(4), leader.Id, leader.Raft.Term, 0, leader.NowMs, 0));
+            leader.Step(new HeartbeatResponse(N4, leader.Id, leader.Raft.Term, 0, leader.NowMs, 0));
         }
 
-        Assert.True(leader.Raft.Configuration.IsLearner(Driver.IdOf(4)));
+        Assert.True(leader.Raft.Configuration.IsLearner(N4));
         Assert.False(leader.ProgressOf(4).IsCaughtUp);
 
         leader.KeepUp(1000, 2, 3, 4);
 
-        Assert.True(leader.Raft.Configuration.KeepsVote(Driver.IdOf(4)));
+        Assert.True(leader.Raft.Configuration.KeepsVote(N4));
         Assert.False(leader.Raft.Configuration.IsJoint);
     }
 
@@ -135,6 +135,6 @@ public sealed class LearnerTests
 
         leader.KeepUp(1000, 2, 3);
 
-        Assert.Equal(MembershipStatus.NotCaughtUp, leader.Change(new LearnerPromotion(Driver.IdOf(4))).Status);
+        Assert.Equal(MembershipStatus.NotCaughtUp, leader.Change(new LearnerPromotion(N4)).Status);
     }
 }

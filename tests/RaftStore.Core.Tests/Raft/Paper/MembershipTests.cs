@@ -19,9 +19,9 @@ public sealed class MembershipTests
 
         MembershipResult result = leader.Change(Newcomer);
 
-        Assert.Equal((MembershipStatus.Appended, Driver.IdOf(4)), (result.Status, result.Member));
+        Assert.Equal((MembershipStatus.Appended, N4), (result.Status, result.Member));
         Assert.True(leader.Raft.CommitIndex < result.Index);
-        Assert.True(leader.Raft.Configuration.IsLearner(Driver.IdOf(4)));
+        Assert.True(leader.Raft.Configuration.IsLearner(N4));
         Assert.NotEmpty(leader.SentTo<AppendEntries>(4));
     }
 
@@ -32,18 +32,18 @@ public sealed class MembershipTests
         var follower = new Driver(term: 1, id: 2);
         follower.Step(Driver.Append(1, 2, 1, EntryId.Zero, 0, ConfigurationBatch(1, 1, four)));
         follower.Sync();
-        Assert.True(follower.Raft.Configuration.IsVoter(Driver.IdOf(4)));
+        Assert.True(follower.Raft.Configuration.IsVoter(N4));
 
         follower.Step(Driver.Append(3, 2, 2, EntryId.Zero, 0, Driver.Batch(1, 2)));
 
-        Assert.False(follower.Raft.Configuration.IsMember(Driver.IdOf(4)));
+        Assert.False(follower.Raft.Configuration.IsMember(N4));
     }
 
     [Fact]
     public void Section4_1_UncommittedConfiguration_SurvivesRestartAndReverts()
     {
         Configuration four = Driver.ConfigurationOf(4);
-        var raft = new RaftNode(new RaftOptions { Id = Driver.IdOf(2), Seed = 2 }, new RaftInitialState
+        var raft = new RaftNode(new RaftOptions { Id = N2, Seed = 2 }, new RaftInitialState
         {
             Configuration = Driver.ConfigurationOf(3),
             HardState = new HardState(1, NodeId.None),
@@ -71,11 +71,11 @@ public sealed class MembershipTests
         Driver leader = new Driver().Elected();
         leader.Change(Newcomer);
 
-        Assert.Equal(MembershipStatus.ChangePending, leader.Change(new MemberUpdate(Driver.IdOf(2), null, "http://x", null)).Status);
+        Assert.Equal(MembershipStatus.ChangePending, leader.Change(new MemberUpdate(N2, null, "http://x", null)).Status);
 
         leader.Sync();
         leader.Acknowledge(2, leader.Raft.LastEntry.Index);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberUpdate(Driver.IdOf(2), null, "http://x", null)).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberUpdate(N2, null, "http://x", null)).Status);
     }
 
     [Fact]
@@ -113,17 +113,17 @@ public sealed class MembershipTests
     public void Section4_2_2_RemovalNotCommitted_ServerStillCampaigns()
     {
         Configuration two = Driver.ConfigurationOf(2);
-        Configuration joint = two.Enter([Driver.IdOf(2)]);
+        Configuration joint = two.Enter([N2]);
         RaftNode Restarted(long commitIndex)
         {
             EntryBatch[] batches = [ConfigurationBatch(1, 1, joint), ConfigurationBatch(2, 1, joint.Leave())];
             var initial = new RaftInitialState { Configuration = two, HardState = new HardState(1, NodeId.None), Batches = batches, CommitIndex = commitIndex };
-            var raft = new RaftNode(new RaftOptions { Id = Driver.IdOf(1), Seed = 1 }, initial);
+            var raft = new RaftNode(new RaftOptions { Id = N1, Seed = 1 }, initial);
             raft.Tick(5000);
             return raft;
         }
 
-        Assert.Equal(Driver.IdOf(2), Assert.IsType<PreVoteRequest>(Assert.Single(Restarted(commitIndex: 1).TakeReady().Messages)).To);
+        Assert.Equal(N2, Assert.IsType<PreVoteRequest>(Assert.Single(Restarted(commitIndex: 1).TakeReady().Messages)).To);
         Assert.Equal(RaftRole.Follower, Restarted(commitIndex: 2).Role);
     }
 
@@ -132,9 +132,9 @@ public sealed class MembershipTests
     {
         Driver leader = new Driver(5).Elected();
         leader.KeepUp(200, 2, 3, 4, 5);
-        leader.Change(new MemberRemoval(Driver.IdOf(5), Force: false));
+        leader.Change(new MemberRemoval(N5, Force: false));
         leader.KeepUp(100, 2, 3, 4);
-        Assert.False(leader.Raft.Configuration.IsMember(Driver.IdOf(5)));
+        Assert.False(leader.Raft.Configuration.IsMember(N5));
         long left = leader.Raft.ConfigurationIndex;
         leader.Acknowledge(5, left);
 
@@ -142,7 +142,7 @@ public sealed class MembershipTests
         leader.KeepUp(150, 2, 3, 4);
         Assert.Contains(leader.SentTo<Heartbeat>(5), heartbeat => heartbeat.LeaderCommit >= left);
 
-        leader.Step(new HeartbeatResponse(Driver.IdOf(5), leader.Id, leader.Raft.Term, 0, leader.NowMs, left));
+        leader.Step(new HeartbeatResponse(N5, leader.Id, leader.Raft.Term, 0, leader.NowMs, left));
         leader.KeepUp(100, 2, 3, 4);
         leader.Forget();
         leader.KeepUp(300, 2, 3, 4);
@@ -154,7 +154,7 @@ public sealed class MembershipTests
     {
         Driver leader = new Driver(5).Elected();
         leader.KeepUp(200, 2, 3, 4, 5);
-        leader.Change(new MemberRemoval(Driver.IdOf(5), Force: false));
+        leader.Change(new MemberRemoval(N5, Force: false));
 
         leader.KeepUp(4500, 2, 3, 4);
         leader.Forget();
@@ -175,8 +175,8 @@ public sealed class MembershipTests
         follower.Elapse(5000 - 990);
         follower.Forget();
         long term = follower.Raft.Term;
-        follower.Step(new VoteRequest(Driver.IdOf(5), follower.Id, term + 9, new EntryId(100, term + 8)));
-        follower.Step(new PreVoteRequest(Driver.IdOf(5), follower.Id, term + 9, new EntryId(100, term + 8)));
+        follower.Step(new VoteRequest(N5, follower.Id, term + 9, new EntryId(100, term + 8)));
+        follower.Step(new PreVoteRequest(N5, follower.Id, term + 9, new EntryId(100, term + 8)));
 
         Assert.Equal(term, follower.Raft.Term);
         Assert.Empty(follower.Sent);
@@ -208,7 +208,7 @@ public sealed class MembershipTests
     public void Section4_1_CandidateNotMemberHere_GetsVoteAfterLongWithoutLeader()
     {
         var follower = new Driver(id: 2);
-        var request = new VoteRequest(Driver.IdOf(4), follower.Id, 1, new EntryId(5, 1));
+        var request = new VoteRequest(N4, follower.Id, 1, new EntryId(5, 1));
 
         follower.Step(request);
         Assert.Empty(follower.Writes);
@@ -226,13 +226,13 @@ public sealed class MembershipTests
         leader.KeepUp(200, 2);
 
         // Member 3 is dead; its replacement has its name and address.
-        MembershipResult added = leader.Change(new LearnerAddition("n3", "127.0.0.1:7503", "", AutoPromote: true, Driver.IdOf(3), Instance: 7));
-        Assert.Equal((MembershipStatus.Appended, Driver.IdOf(4)), (added.Status, added.Member));
+        MembershipResult added = leader.Change(new LearnerAddition("n3", "127.0.0.1:7503", "", AutoPromote: true, N3, Instance: 7));
+        Assert.Equal((MembershipStatus.Appended, N4), (added.Status, added.Member));
         leader.KeepUp(1500, 2, 4);
 
         Assert.Equal([1, 2, 4], leader.Raft.Configuration.VoterIds.Select(id => (int)id.Value));
         Assert.False(leader.Raft.Configuration.IsJoint);
-        Assert.True(leader.Raft.Configuration.WasRemoved(Driver.IdOf(3)));
+        Assert.True(leader.Raft.Configuration.WasRemoved(N3));
     }
 
     [Fact]
@@ -241,8 +241,8 @@ public sealed class MembershipTests
         Driver leader = new Driver().Elected();
         leader.KeepUp(1200, 2);
 
-        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new MemberRemoval(Driver.IdOf(2), Force: false)).Status);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberRemoval(Driver.IdOf(3), Force: false)).Status);
+        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new MemberRemoval(N2, Force: false)).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberRemoval(N3, Force: false)).Status);
     }
 
     [Fact]
@@ -251,15 +251,15 @@ public sealed class MembershipTests
         Driver leader = new Driver(2).Elected();
         leader.KeepUp(200, 2);
 
-        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new MemberRemoval(Driver.IdOf(2), Force: false)).Status);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberRemoval(Driver.IdOf(2), Force: true)).Status);
+        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new MemberRemoval(N2, Force: false)).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberRemoval(N2, Force: true)).Status);
     }
 
     [Fact]
     public void Removal_LastVoter_RefusedEvenIfForced()
     {
         var leader = new Driver(1);
-        leader.ElapseUntil(() => leader.Raft.Role == RaftRole.Candidate);
+        leader.ElapseUntil(RaftRole.Candidate);
         leader.Sync();
         leader.Sync();
 
@@ -271,10 +271,10 @@ public sealed class MembershipTests
     {
         Driver leader = WithLearner();
         leader.KeepUp(200, 2, 3);
-        leader.Change(new MemberRemoval(Driver.IdOf(4), Force: false));
+        leader.Change(new MemberRemoval(N4, Force: false));
         leader.KeepUp(100, 2, 3);
 
-        Assert.Equal(Driver.IdOf(5), leader.Change(Newcomer).Member);
+        Assert.Equal(N5, leader.Change(Newcomer).Member);
     }
 
     [Fact]
@@ -292,9 +292,9 @@ public sealed class MembershipTests
     {
         Driver leader = WithLearner();
 
-        Assert.Equal(MembershipStatus.ClaimedByAnother, leader.Change(new MemberUpdate(Driver.IdOf(4), null, null, Instance: 45)).Status);
-        Assert.Equal(MembershipStatus.Unchanged, leader.Change(new MemberUpdate(Driver.IdOf(4), null, null, Instance: 44)).Status);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberUpdate(Driver.IdOf(3), null, null, Instance: 33)).Status);
+        Assert.Equal(MembershipStatus.ClaimedByAnother, leader.Change(new MemberUpdate(N4, null, null, Instance: 45)).Status);
+        Assert.Equal(MembershipStatus.Unchanged, leader.Change(new MemberUpdate(N4, null, null, Instance: 44)).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberUpdate(N3, null, null, Instance: 33)).Status);
     }
 
     // A snapshot contains the applied configuration, here the one from the previous snapshot.
@@ -320,8 +320,8 @@ public sealed class MembershipTests
 
         leader.Change(Newcomer);
 
-        Assert.True(leader.Raft.Configuration.IsMember(Driver.IdOf(4)));
-        Assert.False(leader.Raft.AppliedConfiguration.IsMember(Driver.IdOf(4)));
+        Assert.True(leader.Raft.Configuration.IsMember(N4));
+        Assert.False(leader.Raft.AppliedConfiguration.IsMember(N4));
     }
 
     internal static Driver WithLearner(bool autoPromote = false)

@@ -12,7 +12,7 @@ public sealed class PreVoteTests
     {
         var node = new Driver(term: 3, logTerms: [1, 3]);
 
-        node.ElapseUntil(() => node.Raft.Role == RaftRole.PreCandidate);
+        node.ElapseUntil(RaftRole.PreCandidate);
 
         Assert.Equal(3, node.Raft.Term);
         Assert.Empty(node.Writes);
@@ -29,7 +29,7 @@ public sealed class PreVoteTests
     {
         var node = new Driver(term: 5, logTerms: [1, 2, 2]);
 
-        PreVoteResponse response = node.StepFor<PreVoteResponse>(new PreVoteRequest(IdOf(2), IdOf(1), 6, new EntryId(lastIndex, lastTerm)));
+        PreVoteResponse response = node.StepFor<PreVoteResponse>(new PreVoteRequest(N2, N1, 6, new EntryId(lastIndex, lastTerm)));
 
         Assert.Equal((isGranted, isGranted ? 6 : 5), (response.VoteGranted, response.Term));
     }
@@ -40,10 +40,10 @@ public sealed class PreVoteTests
         Driver node = new Driver().Following(2, 1);
 
         node.Elapse(999);
-        Assert.False(node.StepFor<PreVoteResponse>(new PreVoteRequest(IdOf(3), IdOf(1), 2, EntryId.Zero)).VoteGranted);
+        Assert.False(node.StepFor<PreVoteResponse>(new PreVoteRequest(N3, N1, 2, EntryId.Zero)).VoteGranted);
 
         node.Elapse(1);
-        Assert.True(node.StepFor<PreVoteResponse>(new PreVoteRequest(IdOf(3), IdOf(1), 2, EntryId.Zero)).VoteGranted);
+        Assert.True(node.StepFor<PreVoteResponse>(new PreVoteRequest(N3, N1, 2, EntryId.Zero)).VoteGranted);
     }
 
     [Fact]
@@ -51,7 +51,7 @@ public sealed class PreVoteTests
     {
         var node = new Driver(term: 7);
 
-        PreVoteResponse response = node.StepFor<PreVoteResponse>(new PreVoteRequest(IdOf(2), IdOf(1), 6, EntryId.Zero));
+        PreVoteResponse response = node.StepFor<PreVoteResponse>(new PreVoteRequest(N2, N1, 6, EntryId.Zero));
 
         Assert.Equal((false, 7L), (response.VoteGranted, response.Term));
     }
@@ -61,8 +61,8 @@ public sealed class PreVoteTests
     {
         var node = new Driver(term: 7, votedFor: 3);
 
-        Assert.False(node.StepFor<PreVoteResponse>(new PreVoteRequest(IdOf(2), IdOf(1), 7, EntryId.Zero)).VoteGranted);
-        Assert.True(node.StepFor<PreVoteResponse>(new PreVoteRequest(IdOf(3), IdOf(1), 7, EntryId.Zero)).VoteGranted);
+        Assert.False(node.StepFor<PreVoteResponse>(new PreVoteRequest(N2, N1, 7, EntryId.Zero)).VoteGranted);
+        Assert.True(node.StepFor<PreVoteResponse>(new PreVoteRequest(N3, N1, 7, EntryId.Zero)).VoteGranted);
     }
 
     // Mutant "pre-vote grant resetting the leader's contact time": many grants do not delay the node's own election.
@@ -76,11 +76,11 @@ public sealed class PreVoteTests
             node.Elapse(100);
             if (node.Raft.Role == RaftRole.Follower)
             {
-                Assert.True(node.StepFor<PreVoteResponse>(new PreVoteRequest(IdOf(2), IdOf(1), 1, EntryId.Zero)).VoteGranted);
+                Assert.True(node.StepFor<PreVoteResponse>(new PreVoteRequest(N2, N1, 1, EntryId.Zero)).VoteGranted);
             }
         }
 
-        Assert.Equal((RaftRole.PreCandidate, 0L), (node.Raft.Role, node.Raft.Term));
+        node.AssertRole(RaftRole.PreCandidate, term: 0);
         Assert.Empty(node.Writes);
     }
 
@@ -88,15 +88,15 @@ public sealed class PreVoteTests
     public void Section9_6_MajorityOfGrants_BecomesCandidate()
     {
         var node = new Driver(size: 5);
-        node.ElapseUntil(() => node.Raft.Role == RaftRole.PreCandidate);
+        node.ElapseUntil(RaftRole.PreCandidate);
 
-        node.Step(new PreVoteResponse(IdOf(2), IdOf(1), 1, true));
-        node.Step(new PreVoteResponse(IdOf(2), IdOf(1), 1, true));
-        node.Step(new PreVoteResponse(IdOf(4), IdOf(1), 0, false));
+        node.Step(new PreVoteResponse(N2, N1, 1, true));
+        node.Step(new PreVoteResponse(N2, N1, 1, true));
+        node.Step(new PreVoteResponse(N4, N1, 0, false));
         Assert.Equal(RaftRole.PreCandidate, node.Raft.Role);
 
-        node.Step(new PreVoteResponse(IdOf(3), IdOf(1), 1, true));
-        Assert.Equal((RaftRole.Candidate, 1L), (node.Raft.Role, node.Raft.Term));
+        node.Step(new PreVoteResponse(N3, N1, 1, true));
+        node.AssertRole(RaftRole.Candidate, term: 1);
     }
 
     // The voter heard the leader a moment ago, but will not hear it again.
@@ -104,9 +104,9 @@ public sealed class PreVoteTests
     public void Section9_6_Refused_AskedAgainNextInterval()
     {
         var node = new Driver(term: 5);
-        node.ElapseUntil(() => node.Raft.Role == RaftRole.PreCandidate);
-        node.Step(new PreVoteResponse(IdOf(2), IdOf(1), 5, false));
-        node.Step(new PreVoteResponse(IdOf(3), IdOf(1), 5, false));
+        node.ElapseUntil(RaftRole.PreCandidate);
+        node.Step(new PreVoteResponse(N2, N1, 5, false));
+        node.Step(new PreVoteResponse(N3, N1, 5, false));
         node.Forget();
 
         node.Elapse(100);
@@ -118,22 +118,22 @@ public sealed class PreVoteTests
     public void Section9_6_LateGrant_DoesNotCount()
     {
         var node = new Driver(term: 5);
-        node.ElapseUntil(() => node.Raft.Role == RaftRole.PreCandidate);
+        node.ElapseUntil(RaftRole.PreCandidate);
 
-        node.Step(new PreVoteResponse(IdOf(2), IdOf(1), 5, true));
+        node.Step(new PreVoteResponse(N2, N1, 5, true));
 
-        Assert.Equal((RaftRole.PreCandidate, 5L), (node.Raft.Role, node.Raft.Term));
+        node.AssertRole(RaftRole.PreCandidate, term: 5);
     }
 
     [Fact]
     public void Section9_6_LeaderAppears_PreCandidateFollowsIt()
     {
         var node = new Driver(term: 5);
-        node.ElapseUntil(() => node.Raft.Role == RaftRole.PreCandidate);
+        node.ElapseUntil(RaftRole.PreCandidate);
 
-        node.Step(new Heartbeat(IdOf(2), IdOf(1), 5, 0, 0, -1, 0, 0));
+        node.Step(HeartbeatFrom(N2, 5));
 
-        Assert.Equal((RaftRole.Follower, IdOf(2)), (node.Raft.Role, node.Raft.Leader));
+        Assert.Equal((RaftRole.Follower, N2), (node.Raft.Role, node.Raft.Leader));
     }
 
     [Fact]
@@ -142,12 +142,12 @@ public sealed class PreVoteTests
         Driver node = new Driver().Following(2, 1);
 
         node.Elapse(999);
-        node.Step(new VoteRequest(IdOf(3), IdOf(1), 9, new EntryId(99, 8)));
+        node.Step(new VoteRequest(N3, N1, 9, new EntryId(99, 8)));
         Assert.Empty(node.Sent);
         Assert.Equal(1, node.Raft.Term);
 
         node.Elapse(1);
-        node.Step(new VoteRequest(IdOf(3), IdOf(1), 9, new EntryId(99, 8)));
+        node.Step(new VoteRequest(N3, N1, 9, new EntryId(99, 8)));
         Assert.Equal(9, node.Raft.Term);
     }
 
@@ -156,9 +156,9 @@ public sealed class PreVoteTests
     {
         Driver node = new Driver().Elected();
 
-        node.Step(new VoteRequest(IdOf(3), IdOf(1), 9, new EntryId(99, 8)));
+        node.Step(new VoteRequest(N3, N1, 9, new EntryId(99, 8)));
 
-        Assert.Equal((RaftRole.Leader, 1L), (node.Raft.Role, node.Raft.Term));
+        node.AssertRole(RaftRole.Leader, term: 1);
         Assert.Empty(node.Sent);
     }
 
@@ -168,10 +168,10 @@ public sealed class PreVoteTests
         Driver node = new Driver().Following(2, 1);
 
         // The node learned of a higher term from something other than a vote request.
-        node.Step(new VoteResponse(IdOf(3), IdOf(1), 2, false));
+        node.Step(new VoteResponse(N3, N1, 2, false));
         node.Sync();
 
-        node.Step(new VoteRequest(IdOf(3), IdOf(1), 2, EntryId.Zero));
+        node.Step(new VoteRequest(N3, N1, 2, EntryId.Zero));
         node.Sync();
         Assert.True(node.Only<VoteResponse>().VoteGranted);
     }

@@ -152,7 +152,7 @@ public sealed class ReadIndexTests
         Driver node = new Driver(size: 5).Elected();
         ReadId underWay = node.ReadIndex();
         ReadId gathering = node.ReadIndex();
-        node.Step(new ReadIndexRequest(IdOf(2), IdOf(1), 1, new ReadId(77)));
+        node.Step(new ReadIndexRequest(N2, N1, 1, new ReadId(77)));
         node.Forget();
 
         node.Elapse(1000);
@@ -169,7 +169,7 @@ public sealed class ReadIndexTests
         Driver node = new Driver(term: 3).Elected();
         node.ReadIndex();
 
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 3, 1, 0, 0));
+        node.Step(new HeartbeatResponse(N2, N1, 3, 1, 0, 0));
 
         Assert.Empty(node.Confirmed);
     }
@@ -189,14 +189,14 @@ public sealed class ReadIndexTests
     [Fact]
     public void Reads_AboveLimit_FailAtOnce()
     {
-        Driver node = new Driver(size: 5, options: new RaftOptions { Id = IdOf(1), Seed = 1, MaxPendingReads = 2 }).Elected();
+        Driver node = new Driver(size: 5, options: new RaftOptions { Id = N1, Seed = 1, MaxPendingReads = 2 }).Elected();
         node.ReadIndex();
         node.ReadIndex();
 
         ReadId third = node.ReadIndex();
         Assert.Equal(third, Assert.Single(node.Failed));
 
-        ReadIndexResponse refused = node.StepFor<ReadIndexResponse>(new ReadIndexRequest(IdOf(2), IdOf(1), 1, new ReadId(9)));
+        ReadIndexResponse refused = node.StepFor<ReadIndexResponse>(new ReadIndexRequest(N2, N1, 1, new ReadId(9)));
         Assert.Equal(-1, refused.Index);
     }
 
@@ -206,10 +206,10 @@ public sealed class ReadIndexTests
         Driver node = new Driver().Following(2, 1);
 
         ReadId id = node.ReadIndex();
-        Assert.Equal((IdOf(2), id), (node.Only<ReadIndexRequest>().To, node.Only<ReadIndexRequest>().Id));
+        Assert.Equal((N2, id), (node.Only<ReadIndexRequest>().To, node.Only<ReadIndexRequest>().Id));
 
-        node.Step(new ReadIndexResponse(IdOf(2), IdOf(1), 1, id, 5));
-        node.Step(new ReadIndexResponse(IdOf(2), IdOf(1), 1, id, 6));
+        node.Step(new ReadIndexResponse(N2, N1, 1, id, 5));
+        node.Step(new ReadIndexResponse(N2, N1, 1, id, 6));
         Assert.Equal(new ConfirmedRead(id, 5), Assert.Single(node.Confirmed));
     }
 
@@ -219,7 +219,7 @@ public sealed class ReadIndexTests
         Driver node = new Driver().Following(2, 1);
         ReadId id = node.ReadIndex();
 
-        node.Step(new ReadIndexResponse(IdOf(3), IdOf(1), 1, id, 5));
+        node.Step(new ReadIndexResponse(N3, N1, 1, id, 5));
 
         Assert.Empty(node.Confirmed);
     }
@@ -240,10 +240,10 @@ public sealed class ReadIndexTests
         Driver node = new Driver().Following(2, 1);
         ReadId id = node.ReadIndex();
 
-        node.Step(new Heartbeat(IdOf(3), IdOf(1), 2, 0, 0, -1, 0, 0));
+        node.Step(HeartbeatFrom(N3, 2));
 
         Assert.Equal(id, Assert.Single(node.Failed));
-        node.Step(new ReadIndexResponse(IdOf(2), IdOf(1), 1, id, 5));
+        node.Step(new ReadIndexResponse(N2, N1, 1, id, 5));
         Assert.Empty(node.Confirmed);
     }
 
@@ -271,7 +271,7 @@ public sealed class ReadIndexTests
         node.Acknowledge(3, 2);
         node.Forget();
 
-        node.Step(new ReadIndexRequest(IdOf(2), IdOf(1), 1, new ReadId(5)));
+        node.Step(new ReadIndexRequest(N2, N1, 1, new ReadId(5)));
         RespondToRounds(node, 3, 4);
 
         Assert.Equal(2, node.Only<ReadIndexResponse>().Index);
@@ -282,14 +282,14 @@ public sealed class ReadIndexTests
     public void RemoteRead_EntryStillInFlight_AppliesItOnArrival()
     {
         Driver node = new Driver().Following(2, 1);
-        node.Step(Append(2, 1, 1, EntryId.Zero, 1, Batch(1, 1)));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 1, Batch(1, 1)));
         ReadId id = node.ReadIndex();
 
-        node.Step(new ReadIndexResponse(IdOf(2), IdOf(1), 1, id, 2));
+        node.Step(new ReadIndexResponse(N2, N1, 1, id, 2));
         Assert.Equal(1, node.Raft.AppliedIndex);
 
         // The leader sent it before it was committed. The node's own disk has finished nothing yet.
-        node.Step(Append(2, 1, 1, new EntryId(1, 1), 1, Batch(2, 1)));
+        node.Step(AppendFrom(N2, 1, new EntryId(1, 1), 1, Batch(2, 1)));
         Assert.Equal((2L, 0L), (node.Raft.AppliedIndex, node.Raft.DurableIndex));
     }
 
@@ -314,7 +314,7 @@ public sealed class ReadIndexTests
     {
         Driver node = new Driver().Following(2, 1);
 
-        Assert.Equal(-1, node.StepFor<ReadIndexResponse>(new ReadIndexRequest(IdOf(3), IdOf(1), 1, new ReadId(1))).Index);
+        Assert.Equal(-1, node.StepFor<ReadIndexResponse>(new ReadIndexRequest(N3, N1, 1, new ReadId(1))).Index);
     }
 
     // Catalogue 61 and 68: an old leader that was paused must not serve reads from memory.
@@ -326,8 +326,8 @@ public sealed class ReadIndexTests
         List<Heartbeat> asked = [.. node.Sent.OfType<Heartbeat>()];
 
         // Meanwhile node 2 has become the leader of term 2; the responses to the old round arrive with that term.
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 2, asked[0].ReadRound, 0, 0));
-        node.Step(new HeartbeatResponse(IdOf(3), IdOf(1), 1, asked[0].ReadRound, 0, 0));
+        node.Step(new HeartbeatResponse(N2, N1, 2, asked[0].ReadRound, 0, 0));
+        node.Step(new HeartbeatResponse(N3, N1, 1, asked[0].ReadRound, 0, 0));
 
         Assert.Empty(node.Confirmed);
         Assert.Equal(id, Assert.Single(node.Failed));
@@ -343,5 +343,5 @@ public sealed class ReadIndexTests
     }
 
     private static void Respond(Driver node, uint follower, long round)
-        => node.Step(new HeartbeatResponse(IdOf(follower), IdOf(1), node.Raft.Term, round, 0, 0));
+        => node.Step(new HeartbeatResponse(IdOf(follower), N1, node.Raft.Term, round, 0, 0));
 }

@@ -1,3 +1,4 @@
+using System.Numerics;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Quorum;
 using RaftStore.Raft.Tests.Cluster;
@@ -62,5 +63,5 @@ public sealed class JointQuorumTests
         => Enumerable.Range(0, Nodes).Where(bit => (set & (1u << bit)) != 0).Select(bit => new NodeId((uint)bit + 1));
 
     private static bool IsMajority(uint voters, uint granted)
-        => 2 * System.Numerics.BitOperations.PopCount(voters & granted) > System.Numerics.BitOperations.PopCount(voters);
+        => 2 * BitOperations.PopCount(voters & granted) > BitOperations.PopCount(voters);
 }

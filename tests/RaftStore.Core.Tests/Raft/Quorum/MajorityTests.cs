@@ -1,3 +1,4 @@
+using System.Numerics;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Quorum;
 
@@ -80,7 +81,7 @@ public sealed class MajorityTests
                     Assert.True(tally.HasResponded(voters[i]));
                 }
 
-                Assert.Equal(2 * System.Numerics.BitOperations.PopCount((uint)granted) > size, tally.IsWon);
+                Assert.Equal(2 * BitOperations.PopCount((uint)granted) > size, tally.IsWon);
             }
         }
     }

@@ -47,7 +47,7 @@ public sealed class FailoverTests
         Report(node, down: isLeaderFirst ? 3u : 2u);
         Report(node, down: isLeaderFirst ? 2u : 3u);
 
-        Assert.Equal((RaftRole.Follower, IdOf(3)), (node.Raft.Role, node.Raft.Leader));
+        Assert.Equal((RaftRole.Follower, N3), (node.Raft.Role, node.Raft.Leader));
         Assert.False(Grants(node, rival: 2, new EntryId(9, 1)));
     }
 
@@ -97,7 +97,7 @@ public sealed class FailoverTests
         Report(node, down: 2);
         Report(node, down: 1);
 
-        Assert.Equal(IdOf(1), node.Raft.Leader);
+        Assert.Equal(N1, node.Raft.Leader);
     }
 
     [Theory]
@@ -126,8 +126,8 @@ public sealed class FailoverTests
         Driver node = new Driver(5, id: 2).Following(5, 1);
         Report(node, down: 5);
 
-        node.Step(new PreVoteResponse(IdOf(3), IdOf(2), 2, true));
-        node.Step(new PreVoteResponse(IdOf(4), IdOf(2), 2, true));
+        node.Step(new PreVoteResponse(N3, N2, 2, true));
+        node.Step(new PreVoteResponse(N4, N2, 2, true));
         Assert.Equal(RaftRole.PreCandidate, node.Raft.Role);
 
         node.Elapse(node.Options.HeartbeatIntervalMs / 2);

@@ -245,7 +245,7 @@ public sealed class LeadershipPolicyTests
     public void Preferred_OperatorMovedLeadership_ReturnsAfterThirtySeconds()
     {
         Start(3, preferred: 1);
-        _cluster.Transfer(_cluster[1], new NodeId(2));
+        _cluster.Transfer(_cluster[1], N2);
 
         _cluster.Run(29 * Second);
         Assert.Equal(2, Leader);
@@ -324,7 +324,7 @@ public sealed class LeadershipPolicyTests
         _cluster = new InMemoryCluster(voters, seed: 1) { MeasuresRoundTrips = true, ExtraDelayMs = delayMs };
         _cluster.WaitForLeader();
         _cluster.Run(Second);
-        _cluster.Transfer(_cluster.Leader!, new NodeId(1));
+        _cluster.Transfer(_cluster.Leader!, N1);
         _cluster.RunUntil(() => Leader == 1, 2 * Second);
         if (preferred > 0)
         {

@@ -12,7 +12,7 @@ public sealed class LogFetchTests
     public void Follower_FarBehind_IsServedFromLogOnDisk()
     {
         Driver node = LeaderWithItsLogOnDisk();
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         node.Take();
         EntryId last = new(1, 1);
         List<long> received = [];
@@ -58,8 +58,8 @@ public sealed class LogFetchTests
     public void Follower_AcknowledgesDuringLogFetch_GetsFollowingEntries()
     {
         Driver node = LeaderWithItsLogOnDisk(1, 1, 1, 4, 4);
-        node.Raft.Step(new AppendEntriesResponse(IdOf(2), node.Id, node.Raft.Term, false, 5, 0, new EntryId(5, 3)));
-        node.Raft.Step(new AppendEntriesResponse(IdOf(2), node.Id, node.Raft.Term, true, 24, 25, EntryId.Zero));
+        node.Raft.Step(new AppendEntriesResponse(N2, node.Id, node.Raft.Term, false, 5, 0, new EntryId(5, 3)));
+        node.Raft.Step(new AppendEntriesResponse(N2, node.Id, node.Raft.Term, true, 24, 25, EntryId.Zero));
 
         node.Take();
 
@@ -70,12 +70,12 @@ public sealed class LogFetchTests
     public void Follower_Reconnected_ContinuesAfterMatchIndex()
     {
         Driver node = LeaderWithItsLogOnDisk();
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         node.Take();
         node.Acknowledge(2, 5);
         node.Forget();
 
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         node.Take();
 
         Assert.Equal(5, Assert.Single(node.SentTo<AppendEntries>(2)).PrevLog.Index);
@@ -85,7 +85,7 @@ public sealed class LogFetchTests
     public void LogFetched_LateResponse_ChangesNothing()
     {
         Driver node = LeaderWithItsLogOnDisk();
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         node.Take();
         LogFetchRequest asked = node.LogFetchRequests[0];
         node.Forget();
@@ -102,7 +102,7 @@ public sealed class LogFetchTests
     [Fact]
     public void Cluster_FollowerAwayForLong_CatchesUpWithoutSnapshot()
     {
-        var cluster = new InMemoryCluster(3, 5, new RaftOptions { Id = IdOf(1), Seed = 1, CatchUpBytes = 500, LogFetchBytes = 300 });
+        var cluster = new InMemoryCluster(3, 5, new RaftOptions { Id = N1, Seed = 1, CatchUpBytes = 500, LogFetchBytes = 300 });
         TestMember leader = cluster.WaitForLeader();
         TestMember away = cluster.Members.First(member => member != leader);
         cluster.Disconnect(away);
@@ -123,7 +123,7 @@ public sealed class LogFetchTests
         var disk = new TestDisk();
         disk.Preload(Batches(1, terms));
         Driver node = new Driver(logTerms: terms,
-            options: new RaftOptions { Id = IdOf(1), Seed = 1, CatchUpBytes = 0, LogFetchBytes = 300, MaxAppendBytes = 200, MaxInflightMessages = 3 })
+            options: new RaftOptions { Id = N1, Seed = 1, CatchUpBytes = 0, LogFetchBytes = 300, MaxAppendBytes = 200, MaxInflightMessages = 3 })
         {
             Disk = disk,
         }.Elected(noOpCommitted: false);

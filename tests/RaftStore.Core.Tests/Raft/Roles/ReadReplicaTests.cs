@@ -11,7 +11,7 @@ public sealed class ReadReplicaTests
     private const long TimeoutMs = 5000;
 
     private static readonly LearnerAddition Addition = MembershipTests.Newcomer with { AutoPromote = true, IsReadReplica = true };
-    private static readonly NodeId Replica = Driver.IdOf(4);
+    private static readonly NodeId Replica = N4;
 
     [Fact]
     public void ReadReplica_CaughtUp_IsNeitherPromotedNorMadeLeader()
@@ -37,7 +37,7 @@ public sealed class ReadReplicaTests
             replica.Elapse(100);
         }
 
-        replica.Step(new VoteRequest(Driver.IdOf(2), Replica, 2, new EntryId(1, 1), IsTransfer: false));
+        replica.Step(new VoteRequest(N2, Replica, 2, new EntryId(1, 1), IsTransfer: false));
         replica.Sync();
         Assert.Empty(replica.Sent);
         Assert.Equal((NodeId.None, 1), (replica.Raft.Leader, replica.Raft.Term));
@@ -160,7 +160,7 @@ public sealed class ReadReplicaTests
         Assert.Equal((MembershipStatus.TooManyMembers, Configuration.MaxReadReplicas), (status, leader.Raft.Configuration.Learners.Length));
     }
 
-    private static RaftOptions Options() => new() { Id = Driver.IdOf(1), Seed = 1, ReadReplicaTimeoutMs = TimeoutMs };
+    private static RaftOptions Options() => new() { Id = N1, Seed = 1, ReadReplicaTimeoutMs = TimeoutMs };
 
     private static Driver Leader()
     {

@@ -158,7 +158,7 @@ public sealed class ReplicationTests
         node.Propose("b");
         node.Forget();
 
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         node.Take();
 
         AppendEntries probe = Assert.Single(node.SentTo<AppendEntries>(2));
@@ -171,7 +171,7 @@ public sealed class ReplicationTests
     {
         Driver node = new Driver().Elected();
 
-        node.Raft.PeerUnreachable(IdOf(1));
+        node.Raft.PeerUnreachable(N1);
         node.Raft.PeerUnreachable(IdOf(99));
         node.Raft.SnapshotSendingEnded(IdOf(99));
         node.Take();
@@ -194,7 +194,7 @@ public sealed class ReplicationTests
         {
             node.Elapse(100);
             node.Acknowledge(3, node.Raft.LastEntry.Index);
-            node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
+            node.Step(HeartbeatResponseFrom(N2, 1));
             foreach (AppendEntries emptyAppend in node.SentTo<AppendEntries>(2))
             {
                 Assert.Equal((3L, 0), (emptyAppend.PrevLog.Index, emptyAppend.Batches.Length));
@@ -217,7 +217,7 @@ public sealed class ReplicationTests
             node.Propose("b");
             node.Elapse(300);
             node.Forget();
-            node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
+            node.Step(HeartbeatResponseFrom(N2, 1));
             Assert.Equal(3, Assert.Single(node.SentTo<AppendEntries>(2)).PrevLog.Index);
             node.Forget();
 
@@ -241,12 +241,12 @@ public sealed class ReplicationTests
     {
         Driver node = new Driver().Elected();
         node.Propose("a");
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         node.Take();
         node.Elapse(300);
         node.Forget();
 
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
+        node.Step(HeartbeatResponseFrom(N2, 1));
         AppendEntries emptyAppend = Assert.Single(node.SentTo<AppendEntries>(2));
         Assert.Equal((2L, 0), (emptyAppend.PrevLog.Index, emptyAppend.Batches.Length));
         node.Forget();
@@ -319,7 +319,7 @@ public sealed class ReplicationTests
     {
         var node = new Driver(options: With());
         node.Following(2, 1);
-        node.Step(Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1, clusterTimeMs: 5_000_000)));
+        node.Step(AppendFrom(N2, 1, EntryId.Zero, 0, Batch(1, 1, clusterTimeMs: 5_000_000)));
         node.Sync();
         node.Elected();
         Assert.Equal(5_000_000, node.Applied[^1].ClusterTimeMs);
@@ -335,14 +335,14 @@ public sealed class ReplicationTests
     {
         Driver node = new Driver(size: 3, id: 2).Elected();
         node.Elapse(70);
-        node.Step(new HeartbeatResponse(IdOf(3), IdOf(2), 1, 0, 0, 1));
+        node.Step(new HeartbeatResponse(N3, N2, 1, 0, 0, 1));
 
         IReadOnlyList<MemberProgress> progress = node.Raft.Progress;
 
         Assert.Equal([1u, 2u, 3u], progress.Select(member => member.Id.Value));
-        Assert.Equal(new MemberProgress(IdOf(1), 1, ProgressState.Replicate, 70, 0, false), progress[0]);
-        Assert.Equal(new MemberProgress(IdOf(2), 1, ProgressState.Replicate, 0, 1, false), progress[1]);
-        Assert.Equal(new MemberProgress(IdOf(3), 1, ProgressState.Replicate, 0, 1, false), progress[2]);
+        Assert.Equal(new MemberProgress(N1, 1, ProgressState.Replicate, 70, 0, false), progress[0]);
+        Assert.Equal(new MemberProgress(N2, 1, ProgressState.Replicate, 0, 1, false), progress[1]);
+        Assert.Equal(new MemberProgress(N3, 1, ProgressState.Replicate, 0, 1, false), progress[2]);
         Assert.Empty(new Driver().Raft.Progress);
     }
 
@@ -354,12 +354,12 @@ public sealed class ReplicationTests
         node.Raft.Propose([new byte[1 << 20]]);
         PersistRequest write = node.Raft.TakeReady().Persist!;
         node.Raft.Persisted(write.Token);
-        node.Raft.Step(new AppendEntriesResponse(IdOf(2), IdOf(1), 1, true, 1, 3, EntryId.Zero));
+        node.Raft.Step(new AppendEntriesResponse(N2, N1, 1, true, 1, 3, EntryId.Zero));
 
-        Assert.All(node.Raft.TakeReady().Messages, message => Assert.Equal(Heartbeat.OfCommit(IdOf(1), message.To, 1, 3), message));
+        Assert.All(node.Raft.TakeReady().Messages, message => Assert.Equal(Heartbeat.OfCommit(N1, message.To, 1, 3), message));
         Assert.Equal((3L, 1L), (node.Raft.CommitIndex, node.Raft.AppliedIndex));
         EntryBatch first = node.Raft.NextToApply(1)!;
-        node.Raft.Step(new HeartbeatResponse(IdOf(3), IdOf(1), 1, 0, 0, 1));
+        node.Raft.Step(new HeartbeatResponse(N3, N1, 1, 0, 0, 1));
         Assert.Same(first, node.Raft.NextToApply(1));
         Assert.Equal(3, node.Raft.NextToApply(first.LastIndex)!.LastIndex);
         Assert.Null(node.Raft.NextToApply(3));
@@ -377,23 +377,23 @@ public sealed class ReplicationTests
         node.Raft.Persisted(node.Raft.TakeReady().Persist!.Token);
         for (long index = 2; index < 10; index++)
         {
-            node.Raft.Step(new AppendEntriesResponse(IdOf(2), IdOf(1), 1, true, index - 1, index, EntryId.Zero));
+            node.Raft.Step(new AppendEntriesResponse(N2, N1, 1, true, index - 1, index, EntryId.Zero));
             node.Raft.Propose([new byte[1]]);
             Ready ready = node.Raft.TakeReady();
-            Assert.Equal(index, Assert.IsType<AppendEntries>(Assert.Single(ready.Messages, message => message.To == IdOf(2))).LeaderCommit);
+            Assert.Equal(index, Assert.IsType<AppendEntries>(Assert.Single(ready.Messages, message => message.To == N2)).LeaderCommit);
             node.Raft.Persisted(ready.Persist!.Token);
         }
 
-        node.Raft.Step(new AppendEntriesResponse(IdOf(2), IdOf(1), 1, true, 9, 10, EntryId.Zero));
+        node.Raft.Step(new AppendEntriesResponse(N2, N1, 1, true, 9, 10, EntryId.Zero));
 
-        Assert.Contains(Heartbeat.OfCommit(IdOf(1), IdOf(2), 1, 10), node.Raft.TakeReady().Messages);
+        Assert.Contains(Heartbeat.OfCommit(N1, N2, 1, 10), node.Raft.TakeReady().Messages);
         Assert.True(node.Raft.TakeReady().IsEmpty);
     }
 
     private static RaftOptions With(int inflightMessages = 64, long inflightBytes = 8 << 20, int appendBytes = 256 << 10, long unappliedBytes = 64 << 20)
         => new()
         {
-            Id = IdOf(1),
+            Id = N1,
             Seed = 1,
             MaxInflightMessages = inflightMessages,
             MaxInflightBytes = inflightBytes,

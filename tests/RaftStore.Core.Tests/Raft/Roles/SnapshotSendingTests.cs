@@ -1,3 +1,4 @@
+using System.Text;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Tests.Cluster;
@@ -14,11 +15,11 @@ public sealed class SnapshotSendingTests
         Driver node = LeaderWithoutOldEntries();
 
         node.Refuse(2, node.Raft.LastEntry.Index, EntryId.Zero);
-        Assert.Equal(IdOf(2), Assert.Single(node.SnapshotsWanted));
+        Assert.Equal(N2, Assert.Single(node.SnapshotsWanted));
         node.Forget();
         node.Propose("more");
         node.Elapse(100);
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
+        node.Step(HeartbeatResponseFrom(N2, 1));
 
         Assert.Single(node.SnapshotsWanted);
         Assert.Empty(node.SentTo<AppendEntries>(2));
@@ -39,7 +40,7 @@ public sealed class SnapshotSendingTests
 
         Assert.Equal(1, node.Raft.FirstIndex);
         node.Elapse(100);
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
+        node.Step(HeartbeatResponseFrom(N2, 1));
         node.Acknowledge(2, 1);
 
         Assert.Empty(node.SnapshotsWanted);
@@ -54,26 +55,26 @@ public sealed class SnapshotSendingTests
         node.Refuse(2, node.Raft.LastEntry.Index, EntryId.Zero);
         EntryId snapshot = node.Raft.LastEntry;
         node.Propose("meanwhile");
-        node.Step(new InstallSnapshotResponse(IdOf(2), IdOf(1), 1, snapshot, 100));
+        node.Step(new InstallSnapshotResponse(N2, N1, 1, snapshot, 100));
         node.Forget();
 
-        node.Raft.SnapshotSendingEnded(IdOf(2));
+        node.Raft.SnapshotSendingEnded(N2);
         node.Take();
 
         AppendEntries probe = Assert.Single(node.SentTo<AppendEntries>(2));
-        Assert.Equal((snapshot, "meanwhile"), (probe.PrevLog, System.Text.Encoding.UTF8.GetString(First(probe))));
+        Assert.Equal((snapshot, "meanwhile"), (probe.PrevLog, Encoding.UTF8.GetString(First(probe))));
     }
 
     // Otherwise the leader would ask about an entry before the snapshot for ever, and never send the next one.
     [Fact]
     public void Leader_FollowerReportsTheSnapshotAsAppliedAtOnce_ContinuesAfterIt()
     {
-        RaftOptions options = new() { Id = IdOf(1), Seed = 1, CatchUpBytes = 10_000, MaxInflightBytes = 4_000, MaxAppendBytes = 2_000 };
+        RaftOptions options = new() { Id = N1, Seed = 1, CatchUpBytes = 10_000, MaxInflightBytes = 4_000, MaxAppendBytes = 2_000 };
         Driver node = new Driver(options: options).Elected(noOpCommitted: false);
         node.Sync();
         node.Acknowledge(3, 1);
         node.Acknowledge(2, 1);
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         for (int i = 0; i < 40; i++)
         {
             node.Propose(new string('x', 1000));
@@ -81,7 +82,7 @@ public sealed class SnapshotSendingTests
             node.Acknowledge(3, node.Raft.LastEntry.Index);
         }
 
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         node.Take();
         node.Refuse(2, node.Raft.LastEntry.Index, new EntryId(1, 1));
         EntryId snapshot = node.Raft.LastEntry;
@@ -89,15 +90,15 @@ public sealed class SnapshotSendingTests
         node.Forget();
 
         // The leader gets both responses before it sends anything.
-        node.Raft.Step(new InstallSnapshotResponse(IdOf(2), IdOf(1), 1, snapshot, 100));
-        node.Raft.SnapshotSendingEnded(IdOf(2));
-        node.Raft.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, snapshot.Index));
+        node.Raft.Step(new InstallSnapshotResponse(N2, N1, 1, snapshot, 100));
+        node.Raft.SnapshotSendingEnded(N2);
+        node.Raft.Step(new HeartbeatResponse(N2, N1, 1, 0, 0, snapshot.Index));
         node.Take();
         bool isSent = false;
         for (int i = 0; i < 50 && !isSent; i++)
         {
             node.Elapse(100);
-            node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, snapshot.Index));
+            node.Step(new HeartbeatResponse(N2, N1, 1, 0, 0, snapshot.Index));
             foreach (AppendEntries asked in node.SentTo<AppendEntries>(2).ToArray())
             {
                 node.Acknowledge(2, asked.PrevLog.Index);
@@ -117,10 +118,10 @@ public sealed class SnapshotSendingTests
         Driver node = LeaderWithoutOldEntries();
         node.Refuse(2, node.Raft.LastEntry.Index, EntryId.Zero);
         CommitSome(node);
-        node.Raft.SnapshotSendingEnded(IdOf(2));
+        node.Raft.SnapshotSendingEnded(N2);
         node.Take();
 
-        Assert.Equal([IdOf(2), IdOf(2)], node.SnapshotsWanted);
+        Assert.Equal([N2, N2], node.SnapshotsWanted);
     }
 
     [Fact]
@@ -130,7 +131,7 @@ public sealed class SnapshotSendingTests
         node.Refuse(2, node.Raft.LastEntry.Index, EntryId.Zero);
         node.Forget();
 
-        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, node.Raft.AppliedIndex));
+        node.Step(new HeartbeatResponse(N2, N1, 1, 0, 0, node.Raft.AppliedIndex));
 
         Assert.Single(node.SentTo<AppendEntries>(2));
         Assert.Equal(ProgressState.Probe, node.ProgressOf(2).State);
@@ -142,7 +143,7 @@ public sealed class SnapshotSendingTests
         Driver node = LeaderWithoutOldEntries();
         node.Refuse(2, node.Raft.LastEntry.Index, EntryId.Zero);
 
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         node.Take();
 
         Assert.Equal(ProgressState.Snapshot, node.ProgressOf(2).State);
@@ -152,11 +153,11 @@ public sealed class SnapshotSendingTests
     [Fact]
     public void Leader_StepsDownBeforeTakeReady_RequestsNoSnapshot()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = IdOf(1), Seed = 1, CatchUpBytes = 0 }).Elected();
+        Driver node = new Driver(options: new RaftOptions { Id = N1, Seed = 1, CatchUpBytes = 0 }).Elected();
         CommitSome(node);
 
-        node.Raft.Step(new AppendEntriesResponse(IdOf(2), IdOf(1), 1, false, node.Raft.LastEntry.Index - 1, 0, EntryId.Zero));
-        node.Raft.Step(new Heartbeat(IdOf(3), IdOf(1), 2, 0, 0, -1, 0, 0));
+        node.Raft.Step(new AppendEntriesResponse(N2, N1, 1, false, node.Raft.LastEntry.Index - 1, 0, EntryId.Zero));
+        node.Raft.Step(HeartbeatFrom(N3, 2));
         node.Take();
 
         Assert.Empty(node.SnapshotsWanted);
@@ -164,11 +165,11 @@ public sealed class SnapshotSendingTests
 
     private static Driver LeaderWithoutOldEntries()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = IdOf(1), Seed = 1, CatchUpBytes = 0 }).Elected(noOpCommitted: false);
+        Driver node = new Driver(options: new RaftOptions { Id = N1, Seed = 1, CatchUpBytes = 0 }).Elected(noOpCommitted: false);
         node.Sync();
         node.Acknowledge(3, 1);
         CommitSome(node);
-        node.Raft.PeerUnreachable(IdOf(2));
+        node.Raft.PeerUnreachable(N2);
         node.Take();
         node.Forget();
         Assert.Equal(node.Raft.AppliedIndex + 1, node.Raft.FirstIndex);

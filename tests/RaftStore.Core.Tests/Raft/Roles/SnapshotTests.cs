@@ -96,7 +96,7 @@ public sealed class SnapshotTests
         Assert.Empty(node.Applied);
 
         // The following entries are applied after it, without a gap.
-        node.Step(Append(2, 1, 4, new EntryId(6, 2), 6));
+        node.Step(AppendFrom(N2, 4, new EntryId(6, 2), 6));
         Assert.Equal([5L, 6L], node.Applied.Select(batch => batch.LastIndex));
     }
 
@@ -105,14 +105,14 @@ public sealed class SnapshotTests
     public void InstallSnapshot_WriteOutstanding_LateCompletionDoesNotCount()
     {
         Driver node = new Driver().Following(2, 4);
-        node.Step(Append(2, 1, 4, EntryId.Zero, 0, [.. Batches(1, 1, 1, 1, 1, 1, 1)]));
+        node.Step(AppendFrom(N2, 4, EntryId.Zero, 0, [.. Batches(1, 1, 1, 1, 1, 1, 1)]));
         node.Raft.InstallSnapshot(Snapshot(4, 3));
         node.Take();
 
         node.SyncOne();
 
         Assert.Equal(4, node.Raft.DurableIndex);
-        node.Step(Append(2, 1, 4, new EntryId(4, 3), 5, Batch(5, 4)));
+        node.Step(AppendFrom(N2, 4, new EntryId(4, 3), 5, Batch(5, 4)));
         Assert.Equal((5L, 5L, 4L), (node.Raft.CommitIndex, node.Raft.AppliedIndex, node.Raft.DurableIndex));
         node.Sync();
         Assert.Equal(5, node.Raft.DurableIndex);
@@ -122,7 +122,7 @@ public sealed class SnapshotTests
     public void InstallSnapshot_UnwrittenEntries_AreNotWritten()
     {
         Driver node = new Driver().Following(2, 4);
-        node.Raft.Step(Append(2, 1, 4, EntryId.Zero, 0, Batch(1, 1)));
+        node.Raft.Step(AppendFrom(N2, 4, EntryId.Zero, 0, Batch(1, 1)));
 
         node.Raft.InstallSnapshot(Snapshot(4, 3));
         node.Take();
@@ -166,7 +166,7 @@ public sealed class SnapshotTests
         node.Sync();
         node.Forget();
 
-        node.Step(Append(2, 1, 4, new EntryId(2, 1), 5, Batch(3, 1), Batch(4, 3), Batch(5, 4)));
+        node.Step(AppendFrom(N2, 4, new EntryId(2, 1), 5, Batch(3, 1), Batch(4, 3), Batch(5, 4)));
         node.Sync();
 
         AppendEntriesResponse response = node.Only<AppendEntriesResponse>();
@@ -183,7 +183,7 @@ public sealed class SnapshotTests
         node.Take();
         node.Sync();
 
-        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(Append(2, 1, 4, new EntryId(1, 1), 4, Batch(2, 1), Batch(3, 1)));
+        AppendEntriesResponse response = node.StepFor<AppendEntriesResponse>(AppendFrom(N2, 4, new EntryId(1, 1), 4, Batch(2, 1), Batch(3, 1)));
 
         Assert.Equal((true, 3L), (response.Success, response.MatchIndex));
         Assert.Equal(new EntryId(4, 3), node.Raft.LastEntry);
@@ -192,7 +192,7 @@ public sealed class SnapshotTests
     [Fact]
     public void Restart_LogAfterSnapshot_Continues()
     {
-        var raft = new RaftNode(new RaftOptions { Id = IdOf(1), Seed = 1 }, new RaftInitialState
+        var raft = new RaftNode(new RaftOptions { Id = N1, Seed = 1 }, new RaftInitialState
         {
             Configuration = ConfigurationOf(3),
             HardState = new HardState(5, NodeId.None),
@@ -216,11 +216,11 @@ public sealed class SnapshotTests
             Batches = [Batch(9, 5)],
         };
 
-        Assert.Throws<RaftInvariantException>(() => new RaftNode(new RaftOptions { Id = IdOf(1), Seed = 1 }, initial));
+        Assert.Throws<RaftInvariantException>(() => new RaftNode(new RaftOptions { Id = N1, Seed = 1 }, initial));
     }
 
     private static SnapshotMetadata Snapshot(long index, long term) => new(new EntryId(index, term), 0, ConfigurationOf(3), 100);
 
     private static InstallSnapshot Chunk(uint from, long term, SnapshotMetadata snapshot, long offset, int length)
-        => new(IdOf(from), IdOf(1), term, snapshot, offset, new byte[length]);
+        => new(IdOf(from), N1, term, snapshot, offset, new byte[length]);
 }

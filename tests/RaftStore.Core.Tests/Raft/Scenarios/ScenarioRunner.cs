@@ -39,7 +39,7 @@ internal sealed class ScenarioRunner
     private readonly List<Message> _network = [];
     private readonly SortedDictionary<uint, ScenarioNode> _nodes = [];
     private readonly HashSet<uint> _cut = [];
-    private RaftOptions _options = new() { Id = new NodeId(1), Seed = 1 };
+    private RaftOptions _options = new() { Id = N1, Seed = 1 };
     private InstallSnapshot? _lastChunk;
     private long _nextRead;
 
@@ -225,7 +225,7 @@ internal sealed class ScenarioRunner
 
         _options = new RaftOptions
         {
-            Id = new NodeId(1),
+            Id = N1,
             Seed = 1,
             MaxAppendBytes = (int)Setting("append-bytes", 256 << 10),
             CatchUpBytes = Setting("catch-up-bytes", 64 << 20),

@@ -21,7 +21,7 @@ public sealed class DurableStateReaderTests
     private const int PayloadBytes = 3000;
 
     private static readonly ClusterId Cluster = new(0x1234);
-    private static readonly Configuration Members = new([new Member(new NodeId(1), "n1", "n1:1", "n1:2")]);
+    private static readonly Configuration Members = new([new Member(N1, "n1", "n1:1", "n1:2")]);
 
     private readonly SimulatedDisk _disk = new(new RandomStream(1, "disk"));
     private readonly RandomStream _random = new(1, "test");
@@ -153,7 +153,7 @@ public sealed class DurableStateReaderTests
         using DataDirectory directory = DataDirectory.Open(_disk, SimulatedMachine.DataPath);
         if (directory.Identity is null)
         {
-            directory.WriteIdentity(new NodeIdentity(Cluster, new NodeId(1), "n1", BootstrapPhase.Formed, Members));
+            directory.WriteIdentity(new NodeIdentity(Cluster, N1, "n1", BootstrapPhase.Formed, Members));
         }
 
         WriteAheadLog log = WriteAheadLog.Open(_disk, directory.WalPath, Cluster, SimulatedMachine.Wal, EntryId.Zero, out recovered);

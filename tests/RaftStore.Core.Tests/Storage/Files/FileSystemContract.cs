@@ -40,7 +40,7 @@ public abstract class FileSystemContract : IDisposable
             log.Append(new PersistRequest
             {
                 Token = new PersistToken(1),
-                HardState = new HardState(1, new NodeId(2)),
+                HardState = new HardState(1, N2),
                 Batches = [LogDriver.Batch(1, 1, 3, 2 << 20)]
             });
             log.Sync();

@@ -21,7 +21,7 @@ internal static class SyncProbe
         {
             using WriteAheadLog log = WriteAheadLog.Open(new PosixFileSystem(), directory, new ClusterId(1), LogDriver.Small, EntryId.Zero, out _);
             Console.WriteLine("opened");
-            log.Append(new PersistRequest { Token = new PersistToken(0), HardState = new HardState(1, new NodeId(1)) });
+            log.Append(new PersistRequest { Token = new PersistToken(0), HardState = new HardState(1, N1) });
             Console.WriteLine("voted");
             for (int index = 1; index <= BatchCount; index++)
             {

@@ -1,3 +1,5 @@
+using System.Globalization;
+using System.Text;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
@@ -23,20 +25,18 @@ public sealed class FileFuzzTests
     public void LogSegments_AnyBytes_AreOpenedOrRefused()
     {
         LogDriver driver = new LogDriver().Start();
-        driver.Write(new HardState(2, new NodeId(3)), batches: [LogDriver.Batch(1, 1)]);
-        driver.Write(new HardState(2, new NodeId(3)), batches: [LogDriver.Batch(2, 2, count: 3)]);
+        driver.Write(new HardState(2, N3), batches: [LogDriver.Batch(1, 1)]);
+        driver.Write(new HardState(2, N3), batches: [LogDriver.Batch(2, 2, count: 3)]);
         driver.Log!.Dispose();
         int length = driver.Disk.Content(Segment).Length;
         byte[] sample = driver.Disk.Content(Segment)[..SampleBytes];
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             21,
             [sample],
             bytes => Open(driver.Disk, Segment, [.. bytes, .. new byte[Math.Max(0, length - bytes.Length)]]),
             Seals.Segment,
             FileInputs,
-            maxAllocatedBytes: 8 << 20).Run();
-
-        Assert.True(places.Count >= 8, string.Join('\n', places));
+            maxAllocatedBytes: 8 << 20).Run(minPaths: 8);
     }
 
     [Theory]
@@ -45,8 +45,8 @@ public sealed class FileFuzzTests
     public void Slots_AnyBytes_AreOpenedOrRefused(string name, int seed)
     {
         LogDriver driver = new LogDriver().Start();
-        driver.Write(new HardState(2, new NodeId(3)), batches: [LogDriver.Batch(1, 1)]);
-        driver.Write(new HardState(3, new NodeId(1)), batches: [LogDriver.Batch(2, 3)]);
+        driver.Write(new HardState(2, N3), batches: [LogDriver.Batch(1, 1)]);
+        driver.Write(new HardState(3, N1), batches: [LogDriver.Batch(2, 3)]);
         driver.Log!.Dispose();
         string path = $"{LogDriver.Directory}/{name}";
         IReadOnlyDictionary<string,
@@ -63,7 +63,7 @@ public sealed class FileFuzzTests
         SnapshotFile file = SnapshotStoreTests.Write(SnapshotStore.Open(whole, SnapshotStoreTests.Directory, SnapshotStoreTests.Cluster),
             SnapshotStoreTests.Metadata(42), SnapshotStoreTests.Content(500));
         string path = $"{SnapshotStoreTests.Directory}/{file.FileName}";
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Fuzzer.Of(
             23,
             [whole.Content(path)],
             bytes =>
@@ -82,17 +82,15 @@ public sealed class FileFuzzTests
             },
             Seals.Snapshot,
             FileInputs,
-            maxAllocatedBytes: 8 << 20).Run();
-
-        Assert.True(places.Count >= 8, string.Join('\n', places));
+            maxAllocatedBytes: 8 << 20).Run(minPaths: 8);
     }
 
     [Fact]
     public void Identities_AnyBytes_AreReadOrRefused()
     {
-        Configuration initialMembers = new([new Member(new NodeId(1), "n1", "h1:1", ""), new Member(new NodeId(2), "n2", "h2:2", "")]);
-        byte[] sample = IdentityFile.Encode(new NodeIdentity(new ClusterId(5), new NodeId(1), "n1", BootstrapPhase.Formed, initialMembers));
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+        Configuration initialMembers = new([new Member(N1, "n1", "h1:1", ""), new Member(N2, "n2", "h2:2", "")]);
+        byte[] sample = IdentityFile.Encode(new NodeIdentity(new ClusterId(5), N1, "n1", BootstrapPhase.Formed, initialMembers));
+        Fuzzer.Of(
             24,
             [sample],
             bytes =>
@@ -106,9 +104,7 @@ public sealed class FileFuzzTests
                     return refusal.Message;
                 }
             },
-            ResealIdentity).Run();
-
-        Assert.True(places.Count >= 4, string.Join('\n', places));
+            ResealIdentity).Run(minPaths: 4);
     }
 
     private static string Open(ScriptedDisk whole, string path, byte[] bytes)
@@ -130,14 +126,14 @@ public sealed class FileFuzzTests
     private static byte[] ResealIdentity(byte[] bytes)
     {
         const string Start = ",\n  \"crc32c\": \"";
-        int at = bytes.AsSpan().LastIndexOf(System.Text.Encoding.ASCII.GetBytes(Start));
+        int at = bytes.AsSpan().LastIndexOf(Encoding.ASCII.GetBytes(Start));
         if (at < 0 || bytes.Length < at + Start.Length + 8)
         {
             return bytes;
         }
 
-        byte[] digits = System.Text.Encoding.ASCII.GetBytes(
-            Crc32C.Compute(bytes.AsSpan(0, at)).ToString("x8", System.Globalization.CultureInfo.InvariantCulture));
+        byte[] digits = Encoding.ASCII.GetBytes(
+            Crc32C.Compute(bytes.AsSpan(0, at)).ToString("x8", CultureInfo.InvariantCulture));
         digits.CopyTo(bytes, at + Start.Length);
         return bytes;
     }

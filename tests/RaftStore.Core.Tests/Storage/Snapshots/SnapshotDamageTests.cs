@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Storage.Files;
@@ -105,7 +106,7 @@ public sealed class SnapshotDamageTests
         byte[] content = disk.Content(path);
         int headerBytes = content[8];
         content[4] = 3;
-        System.Buffers.Binary.BinaryPrimitives.WriteUInt32LittleEndian(content.AsSpan(headerBytes - 4), Crc32C.Compute(content.AsSpan(0, headerBytes - 4)));
+        BinaryPrimitives.WriteUInt32LittleEndian(content.AsSpan(headerBytes - 4), Crc32C.Compute(content.AsSpan(0, headerBytes - 4)));
         disk.SetContent(path, content);
         Assert.Contains("format 3", Assert.Throws<DataDirectoryException>(() => Open(disk)).Message);
     }

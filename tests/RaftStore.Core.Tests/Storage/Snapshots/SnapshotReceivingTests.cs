@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
@@ -110,7 +111,7 @@ public sealed class SnapshotReceivingTests
         {
             if (line.StartsWith("pwrite"))
             {
-                unsynced += int.Parse(line[(line.LastIndexOf('+') + 1)..], System.Globalization.CultureInfo.InvariantCulture);
+                unsynced += int.Parse(line[(line.LastIndexOf('+') + 1)..], CultureInfo.InvariantCulture);
                 Assert.InRange(unsynced, 0, PeriodicSyncWriter.MaxUnsyncedBytes);
             }
             else if (line.StartsWith("fdatasync"))

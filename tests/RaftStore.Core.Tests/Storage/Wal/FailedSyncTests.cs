@@ -17,13 +17,13 @@ public sealed class FailedSyncTests
         for (int seed = 0; seed < 20; seed++)
         {
             LogDriver driver = FailToSync(payloadBytes, seed).Restart();
-            long last = driver.Recovered!.Batches[^1].LastIndex;
+            long last = driver.Recovered.Batches[^1].LastIndex;
             found += last == 2 ? 1 : 0;
             driver.Write(batches: [LogDriver.Batch(last + 1, 1)]);
 
             driver.Disk.PowerCut(seed);
             driver.Restart();
-            Assert.Equal(last + 1, driver.Recovered!.Batches[^1].LastIndex);
+            Assert.Equal(last + 1, driver.Recovered.Batches[^1].LastIndex);
         }
 
         Assert.True(found > 0, "no start found what the failed sync was to make durable");
@@ -52,11 +52,11 @@ public sealed class FailedSyncTests
             }
 
             driver.Start();
-            long last = driver.Recovered!.Batches[^1].LastIndex;
+            long last = driver.Recovered.Batches[^1].LastIndex;
             driver.Write(batches: [LogDriver.Batch(last + 1, 1)]);
             driver.Disk.PowerCut(seed);
             driver.Restart();
-            Assert.Equal(last + 1, driver.Recovered!.Batches[^1].LastIndex);
+            Assert.Equal(last + 1, driver.Recovered.Batches[^1].LastIndex);
         }
 
         Assert.InRange(dropped, 1, 19);
@@ -82,7 +82,7 @@ public sealed class FailedSyncTests
 
             driver.Restart();
             driver.Disk.PowerCut(seed);
-            Assert.Equal(1, driver.Restart().Recovered!.Batches[0].LastIndex);
+            Assert.Equal(1, driver.Restart().Recovered.Batches[0].LastIndex);
         }
     }
 

@@ -8,8 +8,8 @@ public sealed class HardStateFileTests
 {
     private const string Path = "wal/hardstate";
     private static readonly ClusterId Cluster = new(5);
-    private static readonly HardState First = new(3, new NodeId(2));
-    private static readonly HardState Second = new(4, new NodeId(1));
+    private static readonly HardState First = new(3, N2);
+    private static readonly HardState Second = new(4, N1);
 
     private static ScriptedDisk Holding(HardState value)
     {

@@ -1,13 +1,13 @@
 using RaftStore.Raft;
+using RaftStore.Simulation.Invariants;
 using RaftStore.Storage.Files;
-using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
 /// <summary><see cref="LogDriver.Open"/> checks before every start in every test that this reader finds the same as a start.</summary>
 public sealed class LiveLogReaderTests
 {
-    private static readonly HardState Term1 = new(1, new NodeId(1));
+    private static readonly HardState Term1 = new(1, N1);
 
     [Fact]
     public void Read_LogHasGrown_ReadsOnlyChangedParts()
@@ -39,10 +39,10 @@ public sealed class LiveLogReaderTests
         driver.Write(Term1, batches: LogDriver.Batch(1, 1));
         LiveLogReader reader = new(LogDriver.Directory, LogDriver.Cluster);
         reader.Read(driver.Disk, EntryId.Zero, (_, _) => true);
-        driver.Write(new HardState(2, new NodeId(3)), batches: LogDriver.Batch(2, 2));
+        driver.Write(new HardState(2, N3), batches: LogDriver.Batch(2, 2));
         reader.Read(driver.Disk, EntryId.Zero, (_, _) => true);
 
-        Assert.Equal(new HardState(2, new NodeId(3)), reader.HardState);
+        Assert.Equal(new HardState(2, N3), reader.HardState);
         Assert.Equal(new EntryId(2, 2), reader.Last);
         Assert.Equal([0, 1, 2, -1], Enumerable.Range(0, 4).Select(index => reader.TermAt(index)));
     }

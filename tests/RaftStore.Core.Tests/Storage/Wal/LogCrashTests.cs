@@ -80,7 +80,7 @@ public sealed class LogCrashTests
             driver.Disk.PowerCut(seed);
             driver.Restart();
 
-            Assert.Equal("[1..1]/1 [2..2]/1", LogDriver.Describe(driver.Recovered!.Batches));
+            Assert.Equal("[1..1]/1 [2..2]/1", driver.RecoveredBatches);
         }
     }
 

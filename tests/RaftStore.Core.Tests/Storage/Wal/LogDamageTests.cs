@@ -14,7 +14,7 @@ public sealed class LogDamageTests
     private const string DurablePath = "wal/durable";
     private const string HardStatePath = "wal/hardstate";
 
-    private static readonly HardState Vote = new(2, new NodeId(3));
+    private static readonly HardState Vote = new(2, N3);
 
     /// <summary>Four syncs: batches of ones, of zeros, a conflict, and a last batch.</summary>
     private static ScriptedDisk SmallLog(out string description, Action<ScriptedDisk, int>? afterSync = null)
@@ -266,7 +266,7 @@ public sealed class LogDamageTests
         driver.Write(Vote, batches: [LogDriver.Batch(1, 1, 4, 5000, 0)]);
         driver.Restart();
 
-        Assert.Equal("[1..4]/1", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal("[1..4]/1", driver.RecoveredBatches);
         Assert.Equal(0, driver.Recovered.TornBytes);
     }
 
@@ -284,7 +284,7 @@ public sealed class LogDamageTests
         driver.Disk.SetContent(DurablePath, durable);
         driver.Restart();
 
-        Assert.Equal("[1..1]/1", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal("[1..1]/1", driver.RecoveredBatches);
         Assert.Equal(RecordHeader.RecordBytes(2045), driver.Recovered.TornBytes);
     }
 
@@ -303,13 +303,13 @@ public sealed class LogDamageTests
         driver.Disk.SetContent(Segment1, content);
         driver.Disk.SetContent(DurablePath, durable);
         driver.Restart();
-        Assert.Equal("[1..1]/1", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal("[1..1]/1", driver.RecoveredBatches);
         Assert.Equal(EndOf(driver.Disk), end);
 
         driver.Write(batches: [LogDriver.Batch(2, 1)]);
         driver.Restart();
 
-        Assert.Equal("[1..1]/1 [2..2]/1", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal("[1..1]/1 [2..2]/1", driver.RecoveredBatches);
         Assert.Equal(0, driver.Recovered.TornBytes);
     }
 

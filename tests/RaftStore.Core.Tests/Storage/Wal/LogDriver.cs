@@ -1,6 +1,7 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
+using RaftStore.Simulation.Invariants;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 
@@ -26,7 +27,10 @@ internal sealed class LogDriver
 
     public WriteAheadLog? Log { get; private set; }
 
-    public RecoveredLog? Recovered { get; private set; }
+    public RecoveredLog Recovered { get; private set; } = null!;
+
+    /// <summary>The batches that the last start found, as <see cref="Describe"/> shows them.</summary>
+    public string RecoveredBatches => Describe(Recovered.Batches);
 
     /// <summary>Opens the log in any state. It also compares the result of reading only the log's end before, and of delivering the committed part while
     /// reading.</summary>

@@ -13,7 +13,7 @@ public sealed class LogForgeryTests
     private const string Segment1 = "wal/0000000000000001.wal";
     private const string Segment2 = "wal/0000000000000002.wal";
 
-    private static readonly HardState Vote = new(2, new NodeId(3));
+    private static readonly HardState Vote = new(2, N3);
 
     private static LogDriver Begun()
     {
@@ -97,7 +97,7 @@ public sealed class LogForgeryTests
         Forge(driver.Disk, header => header with { BodyBytes = 1 << 20 }, []);
         driver.Start();
 
-        Assert.Equal("[1..1]/1", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal("[1..1]/1", driver.RecoveredBatches);
         Assert.True(driver.Recovered.TornBytes > 0);
     }
 
@@ -124,7 +124,7 @@ public sealed class LogForgeryTests
         Forge(driver.Disk, header => header, BatchBytes(2, 2));
         driver.Start();
 
-        Assert.Equal("[1..1]/1 [2..2]/2", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal("[1..1]/1 [2..2]/2", driver.RecoveredBatches);
     }
 
     [Theory]
@@ -163,7 +163,7 @@ public sealed class LogForgeryTests
             LogDriver driver = Begun();
             Forge(driver.Disk, change, BatchBytes(2, 2));
             driver.Start();
-            Assert.Equal("[1..1]/1", LogDriver.Describe(driver.Recovered!.Batches));
+            Assert.Equal("[1..1]/1", driver.RecoveredBatches);
         }
     }
 
@@ -182,7 +182,7 @@ public sealed class LogForgeryTests
 
             driver.Log!.Purge(index - 3);
             driver.Restart(new EntryId(index - 3, 1));
-            Assert.Equal([index - 2, index - 1, index], driver.Recovered!.Batches.Select(batch => batch.FirstIndex));
+            Assert.Equal([index - 2, index - 1, index], driver.Recovered.Batches.Select(batch => batch.FirstIndex));
             Assert.Equal(0, driver.Recovered.TornBytes);
         }
 
@@ -283,11 +283,11 @@ public sealed class LogForgeryTests
         driver.Write(Vote, batches: [LogDriver.Batch(1, 1), LogDriver.Batch(2, 1), LogDriver.Batch(3, 1)]);
         driver.Restart(new EntryId(index, term));
 
-        Assert.Equal(new EntryId(index, term), driver.Recovered!.Base);
+        Assert.Equal(new EntryId(index, term), driver.Recovered.Base);
         Assert.Empty(driver.Recovered.Batches);
         driver.Write(batches: [LogDriver.Batch(index + 1, 2)]);
         driver.Restart(new EntryId(index, term));
-        Assert.Equal($"[{index + 1}..{index + 1}]/2", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal($"[{index + 1}..{index + 1}]/2", driver.RecoveredBatches);
     }
 
     [Fact]
@@ -297,9 +297,9 @@ public sealed class LogForgeryTests
         driver.Write(Vote);
         driver.Restart(new EntryId(50, 9));
 
-        Assert.Equal(new HardState(9, NodeId.None), driver.Recovered!.HardState);
+        Assert.Equal(new HardState(9, NodeId.None), driver.Recovered.HardState);
         driver.Restart(new EntryId(50, 9));
-        Assert.Equal(new HardState(9, NodeId.None), driver.Recovered!.HardState);
+        Assert.Equal(new HardState(9, NodeId.None), driver.Recovered.HardState);
     }
 
     [Theory]

@@ -8,9 +8,10 @@ namespace RaftStore.Storage.Tests;
 
 public sealed class LogWriterTests
 {
-    private static readonly HardState Term1 = new(1, new NodeId(1));
+    private static readonly HardState Term1 = new(1, N1);
 
-    private static long _clock;
+    private readonly LogDriver _driver = new LogDriver().Start();
+    private long _clock;
 
     private static PersistRequest Request(long token, params EntryBatch[] batches)
         => new() { Token = new PersistToken(token), HardState = Term1, Batches = batches };
@@ -20,30 +21,28 @@ public sealed class LogWriterTests
     [Fact]
     public void RunOnce_ManyRequests_SyncsOnce()
     {
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => ++_clock);
+        LogWriter writer = new(_driver.Log!, () => ++_clock);
         for (int i = 1; i <= 10; i++)
         {
             writer.Enqueue(Request(i, LogDriver.Batch(i, 1)));
         }
 
-        int before = Syncs(driver.Disk);
+        int before = Syncs(_driver.Disk);
         LogCompletion completion = writer.RunOnce()!.Value;
 
         Assert.Equal(new PersistToken(10), completion.Token);
-        Assert.Equal(1, Syncs(driver.Disk) - before);
-        Assert.Equal(1, driver.Disk.Journal.Count(line => line.StartsWith("pwrite wal/0000000000000001.wal 0+")));
+        Assert.Equal(1, Syncs(_driver.Disk) - before);
+        Assert.Equal(1, _driver.Disk.Journal.Count(line => line.StartsWith("pwrite wal/0000000000000001.wal 0+")));
         Assert.True(completion.SyncMicroseconds > 0);
-        Assert.Equal(driver.Log!.LengthBytes, completion.LogBytes);
-        Assert.Equal(driver.Log.ReservedBytes, completion.ReservedBytes);
+        Assert.Equal(_driver.Log!.LengthBytes, completion.LogBytes);
+        Assert.Equal(_driver.Log.ReservedBytes, completion.ReservedBytes);
     }
 
     // Defect: a slow disk that had much to write reported nothing for seconds, and was mistaken for one that hangs.
     [Fact]
     public void RunOnce_ManyLargeRequests_ReportsInBetween()
     {
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => ++_clock);
+        LogWriter writer = new(_driver.Log!, () => ++_clock);
         for (int i = 1; i <= 10; i++)
         {
             writer.Enqueue(Request(i, LogDriver.Batch(i, 1, 1, 1 << 20)));
@@ -57,20 +56,19 @@ public sealed class LogWriterTests
         }
 
         Assert.Equal([3, 6, 9, 10], tokens);
-        Assert.Equal(0, driver.Log!.CoveredIndex);
+        Assert.Equal(0, _driver.Log!.CoveredIndex);
         while (writer.HasWork)
         {
             writer.RunOnce();
         }
 
-        Assert.Equal(2, driver.Log.CoveredIndex);
+        Assert.Equal(2, _driver.Log.CoveredIndex);
     }
 
     [Fact]
     public void RunOnce_NothingQueued_CreatesSpare()
     {
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => ++_clock);
+        LogWriter writer = new(_driver.Log!, () => ++_clock);
         writer.Enqueue(Request(7, LogDriver.Batch(1, 1)));
         long reserved = writer.RunOnce()!.Value.ReservedBytes;
         Assert.True(writer.HasWork);
@@ -89,38 +87,36 @@ public sealed class LogWriterTests
     public void FullDisk_NoSpare_VotesAndRestOfSegmentStillWork()
     {
         long now = 0;
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => now);
+        LogWriter writer = new(_driver.Log!, () => now);
         writer.Enqueue(Request(1, LogDriver.Batch(1, 1)));
         Assert.True(writer.RunOnce()!.Value.IsPreallocating);
-        driver.Disk.CapacityBytes = 0;
+        _driver.Disk.CapacityBytes = 0;
 
         Assert.False(writer.RunOnce()!.Value.IsPreallocating);
         Assert.Null(writer.RunOnce());
         Assert.False(writer.HasWork);
         writer.Enqueue(
-            new PersistRequest { Token = new PersistToken(2), HardState = new HardState(5, new NodeId(2)), Batches = [LogDriver.Batch(2, 1, 1, 30_000)] });
+            new PersistRequest { Token = new PersistToken(2), HardState = new HardState(5, N2), Batches = [LogDriver.Batch(2, 1, 1, 30_000)] });
         LogCompletion completion = writer.RunOnce()!.Value;
         Assert.Equal(new PersistToken(2), completion.Token);
         Assert.InRange(completion.ReservedBytes, 1, 36 << 10);
         Assert.False(completion.IsPreallocating);
 
-        driver.Disk.CapacityBytes = long.MaxValue;
+        _driver.Disk.CapacityBytes = long.MaxValue;
         Assert.False(writer.HasWork);
         now += 1_000_000;
         Assert.True(writer.HasWork);
         Assert.InRange(writer.RunOnce()!.Value.ReservedBytes, 64 << 10, 128 << 10);
-        driver.Restart();
-        Assert.Equal(new HardState(5, new NodeId(2)), driver.Recovered!.HardState);
-        Assert.Equal(2, driver.Recovered.Batches.Count);
+        _driver.Restart();
+        Assert.Equal(new HardState(5, N2), _driver.Recovered.HardState);
+        Assert.Equal(2, _driver.Recovered.Batches.Count);
     }
 
     // A snapshot of entries that are still queued here and replace others: only with them does the log on disk reach the purged index.
     [Fact]
     public void Purge_ReplacementQueued_WaitsForIt()
     {
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => 0);
+        LogWriter writer = new(_driver.Log!, () => 0);
         for (int i = 1; i <= 5; i++)
         {
             writer.Enqueue(Request(i, LogDriver.Batch(i, 1, 1, 100)));
@@ -142,8 +138,7 @@ public sealed class LogWriterTests
     [Fact]
     public void Purge_WaitingForWrite_PurgedBytesDoNotCount()
     {
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => 0);
+        LogWriter writer = new(_driver.Log!, () => 0);
         writer.Enqueue(Request(1, LogDriver.Batch(1, 1, 1, 4000)));
         writer.RequestPurge(1);
         writer.Enqueue(Request(2, LogDriver.Batch(2, 1, 1, 100)));
@@ -158,22 +153,21 @@ public sealed class LogWriterTests
     public void FullDisk_PurgeFreesSegment_WritesResume()
     {
         long now = 0;
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => now);
+        LogWriter writer = new(_driver.Log!, () => now);
         for (int i = 1; i <= 20; i++)
         {
             writer.Enqueue(Request(i, LogDriver.Batch(i, 1, 1, 4000)));
             writer.RunOnce();
         }
 
-        while (driver.Log!.WantsSpare)
+        while (_driver.Log!.WantsSpare)
         {
             writer.RunOnce();
         }
 
-        driver.Disk.CapacityBytes = 0;
+        _driver.Disk.CapacityBytes = 0;
         int next = 21;
-        while (!driver.Log.WantsSpare)
+        while (!_driver.Log.WantsSpare)
         {
             writer.Enqueue(Request(next, LogDriver.Batch(next, 1, 1, 4000)));
             writer.RunOnce();
@@ -183,11 +177,11 @@ public sealed class LogWriterTests
         Assert.False(writer.RunOnce()!.Value.IsPreallocating);
         writer.RequestPurge(next - 2);
         writer.RunOnce();
-        Assert.False(driver.Log.WantsSpare);
+        Assert.False(_driver.Log.WantsSpare);
 
-        driver.Disk.CapacityBytes = long.MaxValue;
+        _driver.Disk.CapacityBytes = long.MaxValue;
         now += 1_000_000;
-        while (!driver.Log.WantsSpare)
+        while (!_driver.Log.WantsSpare)
         {
             writer.Enqueue(Request(next, LogDriver.Batch(next, 1, 1, 4000)));
             writer.RunOnce();
@@ -200,11 +194,10 @@ public sealed class LogWriterTests
     [Fact]
     public void FullDisk_NoSegmentLeft_FailsWithoutAcknowledging()
     {
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => ++_clock);
+        LogWriter writer = new(_driver.Log!, () => ++_clock);
         writer.Enqueue(Request(1, LogDriver.Batch(1, 1, 1, 60_000)));
         writer.RunOnce();
-        driver.Disk.CapacityBytes = 0;
+        _driver.Disk.CapacityBytes = 0;
         writer.Enqueue(Request(2, LogDriver.Batch(2, 1, 1, 60_000)));
 
         Assert.True(Assert.Throws<StorageIoException>(() => writer.RunOnce()).IsDiskFull);
@@ -214,15 +207,14 @@ public sealed class LogWriterTests
     [Fact]
     public void RequestPurge_Queued_RunsBeforeNextWrite()
     {
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => ++_clock);
+        LogWriter writer = new(_driver.Log!, () => ++_clock);
         for (int i = 1; i <= 40; i++)
         {
             writer.Enqueue(Request(i, LogDriver.Batch(i, 1, 1, 4000)));
             writer.RunOnce();
         }
 
-        while (driver.Log!.WantsSpare)
+        while (_driver.Log!.WantsSpare)
         {
             writer.RunOnce();
         }
@@ -234,49 +226,46 @@ public sealed class LogWriterTests
         LogCompletion completion = writer.RunOnce()!.Value;
         Assert.Equal(new PersistToken(40), completion.Token);
         Assert.InRange(completion.LogBytes, 2 * 4000, 2 * 4200);
-        Assert.Contains(driver.Disk.Journal, line => line.StartsWith("rename wal/0000000000000001.wal"));
+        Assert.Contains(_driver.Disk.Journal, line => line.StartsWith("rename wal/0000000000000001.wal"));
     }
 
     [Fact]
     public void RunOnce_UnderLoad_CreatesSpareInTime()
     {
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => ++_clock);
+        LogWriter writer = new(_driver.Log!, () => ++_clock);
         for (int i = 1; i <= 13; i++)
         {
             writer.Enqueue(Request(i, LogDriver.Batch(i, 1, 1, 4000)));
             writer.RunOnce();
-            Assert.Equal(i <= 4, driver.Log!.WantsSpare);
+            Assert.Equal(i <= 4, _driver.Log!.WantsSpare);
         }
     }
 
     [Fact]
     public void Sync_Failed_ThrowsAndIsNeverRetried()
     {
-        LogDriver driver = new LogDriver().Start();
-        LogWriter writer = new(driver.Log!, () => ++_clock);
+        LogWriter writer = new(_driver.Log!, () => ++_clock);
         writer.Enqueue(Request(1, LogDriver.Batch(1, 1)));
         writer.RunOnce();
         writer.Enqueue(Request(2, LogDriver.Batch(2, 1)));
-        driver.Disk.FailAt(2);
+        _driver.Disk.FailAt(2);
 
         Assert.Equal("fdatasync", Assert.Throws<StorageIoException>(() => writer.RunOnce()).Operation);
-        int operations = driver.Disk.Journal.Count;
+        int operations = _driver.Disk.Journal.Count;
         writer.Enqueue(Request(3, LogDriver.Batch(3, 1)));
         Assert.Throws<StorageIoException>(() => writer.RunOnce());
-        Assert.Equal(operations, driver.Disk.Journal.Count);
+        Assert.Equal(operations, _driver.Disk.Journal.Count);
     }
 
     [Fact]
     public void Stop_DuringWait_EndsIt()
     {
-        LogDriver driver = new LogDriver().Start();
-        while (driver.Log!.WantsSpare)
+        while (_driver.Log!.WantsSpare)
         {
-            driver.Log.PrepareSpare();
+            _driver.Log.PrepareSpare();
         }
 
-        LogWriter writer = new(driver.Log, () => 0);
+        LogWriter writer = new(_driver.Log, () => 0);
         Thread waiter = new(() => writer.WaitForWork(Timeout.Infinite));
         waiter.Start();
         writer.Stop();
@@ -324,6 +313,6 @@ public sealed class LogWriterTests
         Assert.True(log.Join(TimeSpan.FromSeconds(60)));
         Assert.Equal(threads * each, reported);
         driver.Restart();
-        Assert.Equal(Enumerable.Range(1, threads * each).Select(index => (long)index), driver.Recovered!.Batches.Select(batch => batch.FirstIndex));
+        Assert.Equal(Enumerable.Range(1, threads * each).Select(index => (long)index), driver.Recovered.Batches.Select(batch => batch.FirstIndex));
     }
 }

@@ -7,14 +7,14 @@ namespace RaftStore.Storage.Tests;
 
 public sealed class WriteAheadLogTests
 {
-    private static readonly HardState Term1 = new(1, new NodeId(1));
+    private static readonly HardState Term1 = new(1, N1);
 
     [Fact]
     public void Open_EmptyDirectory_ReturnsEmptyLog()
     {
         LogDriver driver = new LogDriver().Start();
 
-        Assert.Equal(default, driver.Recovered!.HardState);
+        Assert.Equal(default, driver.Recovered.HardState);
         Assert.Equal(EntryId.Zero, driver.Recovered.Base);
         Assert.Empty(driver.Recovered.Batches);
         Assert.Equal(0, driver.Recovered.TornBytes);
@@ -32,7 +32,7 @@ public sealed class WriteAheadLogTests
         driver.Write(commit: 3, batches: [batches[1], batches[2]]);
         driver.Restart();
 
-        Assert.Equal(Term1, driver.Recovered!.HardState);
+        Assert.Equal(Term1, driver.Recovered.HardState);
         Assert.Equal(batches.Select(batch => Convert.ToHexString(batch.Bytes.Span)),
             driver.Recovered.Batches.Select(batch => Convert.ToHexString(batch.Bytes.Span)));
         Assert.Equal(3, driver.Recovered.CommitIndex);
@@ -64,10 +64,10 @@ public sealed class WriteAheadLogTests
         driver.Write(new HardState(2, default), truncateFrom: 2, batches: [LogDriver.Batch(2, 2, 4)]);
         driver.Restart();
 
-        Assert.Equal("[1..1]/1 [2..5]/2", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal("[1..1]/1 [2..5]/2", driver.RecoveredBatches);
         driver.Write(batches: [LogDriver.Batch(6, 2)]);
         driver.Restart();
-        Assert.Equal("[1..1]/1 [2..5]/2 [6..6]/2", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal("[1..1]/1 [2..5]/2 [6..6]/2", driver.RecoveredBatches);
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class WriteAheadLogTests
         driver.Write(new HardState(3, default), resetTo: new EntryId(100, 3), commit: 100, batches: [LogDriver.Batch(101, 3)]);
         driver.Restart(new EntryId(100, 3));
 
-        Assert.Equal(new EntryId(100, 3), driver.Recovered!.Base);
+        Assert.Equal(new EntryId(100, 3), driver.Recovered.Base);
         Assert.Equal("[101..101]/3", LogDriver.Describe(driver.Recovered.Batches));
         Assert.Equal(100, driver.Recovered.CommitIndex);
     }
@@ -148,7 +148,7 @@ public sealed class WriteAheadLogTests
 
         Assert.InRange(driver.Disk.Paths.Count(path => path.EndsWith(".wal")), 2, 6);
         driver.Restart(new EntryId(190, 1));
-        Assert.Equal(Enumerable.Range(191, 10).Select(index => (long)index), driver.Recovered!.Batches.Select(batch => batch.FirstIndex));
+        Assert.Equal(Enumerable.Range(191, 10).Select(index => (long)index), driver.Recovered.Batches.Select(batch => batch.FirstIndex));
         Assert.InRange(driver.Log!.LengthBytes, 10 * 3000, 12 * 3200);
     }
 
@@ -159,7 +159,7 @@ public sealed class WriteAheadLogTests
         driver.Write(Term1, batches: [LogDriver.Batch(1, 1), LogDriver.Batch(2, 1, 1, 3 << 20), LogDriver.Batch(3, 1)]);
         driver.Restart();
 
-        Assert.Equal("[1..1]/1 [2..2]/1 [3..3]/1", LogDriver.Describe(driver.Recovered!.Batches));
+        Assert.Equal("[1..1]/1 [2..2]/1 [3..3]/1", driver.RecoveredBatches);
         Assert.Equal(3 << 20, driver.Recovered.Batches[1].LengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes);
     }
 }

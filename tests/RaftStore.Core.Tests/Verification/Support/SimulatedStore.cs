@@ -23,7 +23,7 @@ internal sealed record SimulatedLoad(int Clients, int Keys, int Operations, int 
 internal sealed class SimulatedStore(SimulatedLoad load, Random random)
 {
     private readonly SortedDictionary<string, (string Value, long Revision)> _content = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, long> _lastRevisionOfKey = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, long> _lastRevisionOfKey = [];
     private readonly PriorityQueue<Action, (long Time, int Tie)> _events = new();
     private readonly List<Operation> _history = [];
     private long _revision;

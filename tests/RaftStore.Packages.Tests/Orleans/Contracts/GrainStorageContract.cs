@@ -63,7 +63,7 @@ public abstract class GrainStorageContract : ProviderTests
     {
         IGrainStorage storage = await OpenAsync();
 
-        Exception?[] failures = await Task.WhenAll(Enumerable.Range(0, 8).Select(i => Record.ExceptionAsync(() => WriteAsync(storage, $"{i}")).AsTask()));
+        Exception?[] failures = await Concurrently.RunAsync(8, i => Record.ExceptionAsync(() => WriteAsync(storage, $"{i}")).AsTask());
 
         Assert.Equal(7, failures.OfType<InconsistentStateException>().Count());
         Assert.Equal([$"{Array.IndexOf(failures, null)}"], (await ReadAsync(storage)).State!);

@@ -32,7 +32,7 @@ public sealed class HybridCacheTests(SingleNode node) : IClassFixture<SingleNode
         }
 
         HybridCache other = Start(isWatching: false);
-        string?[] values = await Task.WhenAll(Enumerable.Range(0, 100).Select(i => ReadAsync(other, $"k{i}")));
+        string?[] values = await Concurrently.RunAsync(100, i => ReadAsync(other, $"k{i}"));
         Assert.Equal(Enumerable.Range(0, 100).Select(i => i % 2 == 0 ? null : "new"), values);
     }
 

@@ -10,11 +10,11 @@ namespace RaftStore.Providers.Tests.Configuration;
 public sealed class ConfigurationJsonTests(SingleNode node) : IDisposable
 {
     private readonly string _prefix = SingleNode.NewPrefix();
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-configuration-");
+    private readonly TempDirectory _directory = new();
 
     private IRaftStoreClient Store => node.Client.WithPrefix(_prefix);
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public async Task Document_OfEveryShape_ReadsLikeAJsonFile()
@@ -81,7 +81,7 @@ public sealed class ConfigurationJsonTests(SingleNode node) : IDisposable
         HostApplicationBuilder builder = Builder(node.Cluster.ConnectionString);
         builder.Configuration.AddRaftStore("store", _prefix, options =>
         {
-            options.LastGoodCopyPath = Path.Combine(_directory.FullName, copy);
+            options.LastGoodCopyPath = _directory.PathOf(copy);
             options.JsonDocuments.Add("base.json");
             options.JsonDocuments.Add("added.json");
             options.IsJsonSection = key => key.Split('/') is ["Routes", _];

@@ -15,11 +15,11 @@ namespace RaftStore.Providers.Tests.Configuration;
 public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
 {
     private readonly string _prefix = $"config/{Guid.NewGuid():N}/";
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-configuration-");
+    private readonly TempDirectory _directory = new();
 
-    private string CopyPath => Path.Combine(_directory.FullName, "state", "copy");
+    private string CopyPath => _directory.PathOf("state", "copy");
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public async Task Keys_OfEveryKind_BecomePathsOrAreLeftOutWithAWarning()

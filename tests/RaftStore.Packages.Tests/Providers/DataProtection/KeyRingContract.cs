@@ -105,7 +105,7 @@ public abstract class KeyRingContract
 
     protected abstract void Persist(HostApplicationBuilder builder, IDataProtectionBuilder protection, string ring);
 
-    protected Task<IHost[]> StartTogetherAsync() => Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Task.Run(() => StartAsync(Ring))));
+    protected Task<IHost[]> StartTogetherAsync() => Concurrently.RunAsync(4, _ => Task.Run(() => StartAsync(Ring)));
 
     protected Task<IHost> StartAsync(string ring, bool generatesKeys = true)
     {

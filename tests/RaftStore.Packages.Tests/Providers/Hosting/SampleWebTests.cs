@@ -33,11 +33,11 @@ public sealed class SampleWebTests(SingleNode node) : IClassFixture<SingleNode>,
     {
         HttpClient[] instances = [_first.CreateClient(), _second.CreateClient()];
 
-        int[] tickets = await Task.WhenAll(Enumerable.Range(0, 20).Select(async i =>
+        int[] tickets = await Concurrently.RunAsync(20, async i =>
         {
             using HttpResponseMessage response = await instances[i % 2].PostAsync("/tickets", null);
             return await response.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<int>();
-        }));
+        });
 
         Assert.Equal(Enumerable.Range(1, 20), tickets.Order());
     }

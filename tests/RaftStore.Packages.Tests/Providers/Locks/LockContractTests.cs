@@ -221,7 +221,7 @@ public abstract class LockContractTests
         IDistributedSemaphore[] pools = [await SemaphoreAsync(maxCount), await SemaphoreAsync(maxCount)];
         Assert.Equal(("pool", maxCount), (pools[0].Name, pools[0].MaxCount));
 
-        IDistributedSynchronizationHandle?[] held = await Task.WhenAll(Enumerable.Range(0, 30).Select(i => pools[i % 2].TryAcquireAsync().AsTask()));
+        IDistributedSynchronizationHandle?[] held = await Concurrently.RunAsync(30, i => pools[i % 2].TryAcquireAsync().AsTask());
 
         Assert.Equal(expected, held.Count(handle => handle is not null));
         await held.First(handle => handle is not null)!.DisposeAsync();

@@ -24,11 +24,11 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         await using IDistributedSynchronizationHandle kept = await pool.AcquireAsync();
         IDistributedSynchronizationHandle first = await pool.AcquireAsync();
         ConcurrentQueue<long> order = [];
-        Task all = Task.WhenAll(Enumerable.Range(0, Waiters).Select(async _ =>
+        Task all = Concurrently.RunAsync(Waiters, async _ =>
         {
             await using IDistributedSynchronizationHandle held = await pool.AcquireAsync(Eventually.Deadline);
             order.Enqueue(held.GetFencingToken());
-        }));
+        });
         await AwaitKeysAsync(Waiters + 2);
 
         await first.DisposeAsync();
@@ -74,11 +74,11 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         Assert.Null(await table.TryAcquireWriteLockAsync());
         Assert.Equal(before, await node.Client.GetRevisionAsync());
 
-        await Task.WhenAll(Enumerable.Range(0, 20).Select(async _ =>
+        await Concurrently.RunAsync(20, async _ =>
         {
             Assert.Null(await table.TryAcquireWriteLockAsync());
             await (await table.AcquireReadLockAsync(TimeSpan.Zero)).DisposeAsync();
-        }));
+        });
     }
 
     [Fact]

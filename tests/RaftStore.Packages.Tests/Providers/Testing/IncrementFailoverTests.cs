@@ -16,7 +16,7 @@ public sealed class IncrementFailoverTests
         await Task.WhenAll(clients.Select(client => client.PutAsync("visits", 0)));
         ConcurrentQueue<(long Number, TimeSpan Time)> calls = [];
 
-        await Task.WhenAll(Enumerable.Range(0, Clients * CallersEach).Select(async caller =>
+        await Concurrently.RunAsync(Clients * CallersEach, async caller =>
         {
             for (int i = 0; i < CallsEach; i++)
             {
@@ -25,7 +25,7 @@ public sealed class IncrementFailoverTests
                 calls.Enqueue((number, Stopwatch.GetElapsedTime(start)));
                 await (number == Total / 2 ? leader.KillAsync() : Task.CompletedTask);
             }
-        }));
+        });
 
         TimeSpan[] times = [.. calls.Select(call => call.Time).Order()];
         TestContext.Current.TestOutputHelper!.WriteLine($"The median call took {times[Total / 2]}, and the slowest {times[^1]}.");

@@ -128,7 +128,7 @@ public sealed class TestClusterTests : IDisposable
     /// <summary>Repeats the put, because a busy machine may cause an election at any time.</summary>
     private Task PutAsync(RaftStoreTestNode node, string value) => Eventually.HoldsAsync("the put succeeds", async () =>
     {
-        using HttpResponseMessage response = await _http.PutAsync(new Uri(node.Endpoint, "/v1/kv/key"), new StringContent(value));
+        using HttpResponseMessage response = await _http.PutAsync(new Uri(node.Endpoint, "/v1/kv/key"), value);
         return response.IsSuccessStatusCode;
     });
 

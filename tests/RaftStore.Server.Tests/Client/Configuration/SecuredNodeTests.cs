@@ -8,9 +8,9 @@ namespace RaftStore.Client.Tests.Configuration;
 /// <summary>The client against a server process with TLS, users and permissions.</summary>
 public sealed class SecuredNodeTests : IDisposable
 {
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-client-");
+    private readonly TempDirectory _directory = new();
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public async Task Client_CertificatePasswordAndEndedLogin_AllWorkWithinAPrefix()
@@ -20,7 +20,7 @@ public sealed class SecuredNodeTests : IDisposable
         string address = $"https://localhost:{Ports.Next()}";
         using ServerProcess server = ServerProcess.Start(
         [
-            "--data", Path.Combine(_directory.FullName, "data"), "--listen", address, "--peer-listen", $"127.0.0.1:{Ports.Next()}",
+            "--data", _directory.PathOf("data"), "--listen", address, "--peer-listen", $"127.0.0.1:{Ports.Next()}",
             "--tls-cert", ca.NodeFile, "--tls-key", ca.NodeFile, "--tls-client-ca", ca.CaFile,
         ]);
         string connection = $"{address};CaFile={ca.CaFile};Timeout=2m;ConnectTimeout=1m";

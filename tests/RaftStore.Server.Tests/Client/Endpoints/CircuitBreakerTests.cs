@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests.Endpoints;
@@ -13,7 +14,7 @@ public sealed class CircuitBreakerTests
     {
         bool isFrozen = true;
         using ScriptedServer frozen = new(_ => Volatile.Read(ref isFrozen) ? Reply.Silence : Reply.Value("first", 1)) { Probe = Reply.Silence };
-        using ScriptedServer other = new(_ => Reply.Value("second", 1));
+        using ScriptedServer other = new(Reply.Value("second", 1));
         await using RaftStoreClient client = Clients.Default([frozen.Endpoint, other.Endpoint]);
         ReadOptions stale = new() { Consistency = ReadConsistency.Stale };
 
@@ -22,7 +23,7 @@ public sealed class CircuitBreakerTests
             using CancellationTokenSource deadline = new(TimeSpan.FromMilliseconds(100));
             return await Record.ExceptionAsync(() => client.GetAsync("k", deadline.Token)) is null;
         });
-        Assert.All(await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => client.GetAsync("k", stale))), entry => Assert.Equal("second", entry!.Value));
+        Assert.All(await Concurrently.RunAsync(4, _ => client.GetAsync("k", stale)), entry => Assert.Equal("second", entry!.Value));
 
         (isFrozen, frozen.Probe) = (false, Reply.Empty(200));
         await Eventually.HoldsAsync("the node is used again", async () => (await client.GetAsync("k", stale))!.Value == "first");
@@ -68,7 +69,7 @@ public sealed class CircuitBreakerTests
         await using RaftStoreClient client = Clients.Default([server.Endpoint], options => options.ConfigureHandler = handler =>
         {
             handler.ConnectCallback = (context, cancellationToken) => Interlocked.Increment(ref attempts) <= 20
-                ? throw new System.Net.Sockets.SocketException() : ConnectAsync(context, cancellationToken);
+                ? throw new SocketException() : ConnectAsync(context, cancellationToken);
             return handler;
         });
 
@@ -76,7 +77,7 @@ public sealed class CircuitBreakerTests
 
         static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
         {
-            System.Net.Sockets.TcpClient tcp = new();
+            TcpClient tcp = new();
             await tcp.ConnectAsync(context.DnsEndPoint.Host, context.DnsEndPoint.Port, cancellationToken);
             return tcp.GetStream();
         }
@@ -85,11 +86,11 @@ public sealed class CircuitBreakerTests
     [Fact]
     public async Task Get_SeedDies_UsesOnlyAdvertisedAddressesOfItsCluster()
     {
-        using ScriptedServer member = new(_ => Reply.Value("member", 1)) { Probe = Reply.Empty(200, "RaftStore-Cluster: c1") };
-        using ScriptedServer nonMember = new(_ => Reply.Value("stranger", 1)) { Probe = Reply.Empty(200, "RaftStore-Cluster: other") };
+        using ScriptedServer member = new(Reply.Value("member", 1)) { Probe = Reply.Empty(200, "RaftStore-Cluster: c1") };
+        using ScriptedServer nonMember = new(Reply.Value("stranger", 1)) { Probe = Reply.Empty(200, "RaftStore-Cluster: other") };
         Uri[] advertised = [ScriptedServer.RefusingEndpoint(), nonMember.Endpoint, member.Endpoint];
         string members = string.Join(',', advertised.Select((address, id) => $$"""{"id":"{{id}}","name":"n{{id}}","client":"{{address}}"}"""));
-        using ScriptedServer seed = new(_ => Reply.Value("seed", 1)) { Cluster = $$"""{"clusterId":"c1","leader":"n2","members":[{{members}}]}""" };
+        using ScriptedServer seed = new(Reply.Value("seed", 1)) { Cluster = $$"""{"clusterId":"c1","leader":"n2","members":[{{members}}]}""" };
         await using RaftStoreClient client = Clients.Default([seed.Endpoint], options => options.DiscoverMembers = true);
         ReadOptions stale = new() { Consistency = ReadConsistency.Stale };
         await Eventually.HoldsAsync("the member is used", async () => (await client.GetAsync("k", stale))!.Value == "member");

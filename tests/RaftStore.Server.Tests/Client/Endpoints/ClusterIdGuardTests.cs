@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests.Endpoints;
@@ -297,7 +298,7 @@ public sealed class ClusterIdGuardTests
 
     private sealed class TimerRecorder : TimeProvider
     {
-        public System.Collections.Concurrent.ConcurrentQueue<TimeSpan> DueTimes { get; } = [];
+        public ConcurrentQueue<TimeSpan> DueTimes { get; } = [];
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
         {

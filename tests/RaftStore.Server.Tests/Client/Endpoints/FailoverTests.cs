@@ -14,7 +14,7 @@ public sealed class FailoverTests
         TestNode frozen = await cluster.LeaderAsync();
         await using RaftStoreClient store = new($"{frozen.ClientAddress};{cluster.RootLogin};Timeout=10m;AttemptTimeout=10m");
         await cluster.HoldsAsync("the client knows all nodes", async () =>
-            (await Task.WhenAll(Enumerable.Range(0, 3).Select(_ => store.ReadAsync("n", new() { Consistency = ReadConsistency.Stale }))))
+            (await Concurrently.RunAsync(3, _ => store.ReadAsync("n", new() { Consistency = ReadConsistency.Stale })))
             .DistinctBy(read => read.Node).Count() == 3);
         await using ILockHandle held = await store.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromHours(1) });
         Task<ILockHandle> waiting = store.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromHours(1) });
@@ -37,7 +37,7 @@ public sealed class FailoverTests
         async Task IncrementAsync()
         {
             Stopwatch clock = Stopwatch.StartNew();
-            await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => store.UpdateAsync("n", RealNodeTests.Json.Default.Int32, n => n + 1, held.Fence)))
+            await Concurrently.RunAsync(10, _ => store.UpdateAsync("n", RealNodeTests.Json.Default.Int32, n => n + 1, held.Fence))
                 .WaitAsync(Eventually.Deadline);
             TestContext.Current.TestOutputHelper!.WriteLine($"Ten increments took {clock.ElapsedMilliseconds} ms.");
         }

@@ -12,8 +12,8 @@ public sealed class LeaderTrackingTests
     [Fact]
     public async Task Put_LeaderKnownByName_GoesThereFirst()
     {
-        using var follower = new ScriptedServer(_ => Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
-        using var leader = new ScriptedServer(_ => Reply.Json(200, Written, "RaftStore-Node: n2", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
+        using var follower = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
+        using var leader = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n2", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
         using RaftStoreClient client = Clients.WithLongTimeouts(follower.Endpoint, leader.Endpoint);
 
         await client.PutAsync("k", "1");
@@ -31,8 +31,8 @@ public sealed class LeaderTrackingTests
     {
         using var first = new ScriptedServer(
             _ => Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Node: n1", "RaftStore-Leader: n3", "RaftStore-Term: 4"));
-        using var second = new ScriptedServer(_ => Reply.Json(200, Written, "RaftStore-Node: n2"));
-        using var third = new ScriptedServer(_ => Reply.Json(200, Written, "RaftStore-Node: n3"));
+        using var second = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n2"));
+        using var third = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n3"));
         using RaftStoreClient client = Clients.WithLongTimeouts(first.Endpoint, second.Endpoint, third.Endpoint);
         await ReadStaleAsync(client, times: 3, ignoreFailures: true);
         int secondBefore = second.Requests.Count;
@@ -66,7 +66,7 @@ public sealed class LeaderTrackingTests
     [Fact]
     public async Task Put_LeaderDown_TriesTheNextNode()
     {
-        using var one = new ScriptedServer(_ => Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
+        using var one = new ScriptedServer(Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
         var two = new ScriptedServer(
             _ => new Reply(Reply.Json(200, Written, "RaftStore-Node: n2", "RaftStore-Leader: n2", "RaftStore-Term: 4", "Connection: close").Bytes,
             ThenClose: true));

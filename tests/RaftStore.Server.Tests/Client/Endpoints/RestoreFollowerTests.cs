@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests.Endpoints;
@@ -170,7 +171,7 @@ public sealed class RestoreFollowerTests
         public bool RestoresDuringPut { get; init; }
 
         /// <summary>The cluster and the idempotency key of each applied put.</summary>
-        public System.Collections.Concurrent.ConcurrentQueue<string> Applied { get; } = [];
+        public ConcurrentQueue<string> Applied { get; } = [];
 
         public void Become(string cluster, long revision, bool hasLeader = true)
         {

@@ -41,7 +41,7 @@ public sealed class ZoneTests : IDisposable
         async Task<string?> ReadAsync() => (await client.ReadAsync("k", new() { Consistency = consistency })).Node;
 
         Task ServesAsync(string name) => Eventually.HoldsAsync($"only {name} serves", async () =>
-            (await Task.WhenAll(Enumerable.Range(0, 6).Select(_ => ReadAsync()))).All(node => node == name));
+            (await Concurrently.RunAsync(6, _ => ReadAsync())).All(node => node == name));
     }
 
     [Theory]

@@ -124,7 +124,7 @@ public sealed class HistoryClientTests(NodeWithUsers node) : IClassFixture<NodeW
     [Fact]
     public async Task Resolve_TimeInDoubt_HasItsOwnCode()
     {
-        using ScriptedServer server = new(_ => Reply.Problem(409, "time-in-doubt", null));
+        using ScriptedServer server = new(Reply.Problem(409, "time-in-doubt", null));
         await using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         Assert.Equal(RaftStoreErrorCode.TimeInDoubt, (await Clients.FailsAsync(() => client.History.ResolveAsync(Moment.FromAge(TimeSpan.Zero)))).Code);

@@ -40,7 +40,7 @@ public sealed class IncrementTests(NodeWithUsers node) : IClassFixture<NodeWithU
         await using RaftStoreClient first = Connect(), second = Connect();
         RaftStoreClient[] clients = [first, second, node.Root];
 
-        long[] numbers = await Task.WhenAll(Enumerable.Range(0, Count).Select(i => clients[i % 3].IncrementAsync(_key)));
+        long[] numbers = await Concurrently.RunAsync(Count, i => clients[i % 3].IncrementAsync(_key));
 
         Assert.Equal(Enumerable.Range(1, Count).Select(i => (long)i), numbers.Order());
     }

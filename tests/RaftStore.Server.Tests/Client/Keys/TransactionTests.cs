@@ -9,7 +9,7 @@ public sealed class TransactionTests
     [Fact]
     public async Task Transact_EveryKindOfComparisonAndOperation_SendsItsJson()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"succeeded":true,"revision":9,"responses":[]}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"succeeded":true,"revision":9,"responses":[]}"""));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await client.Txn()

@@ -16,7 +16,7 @@ public sealed class ReadRetryTests
     public async Task Get_NodeCannotRespond_NextIsAsked(int status)
     {
         using var broken = new ScriptedServer(_ => Reply.Problem(status, "x", null));
-        using var server = new ScriptedServer(_ => Reply.Value("hello", 3));
+        using var server = new ScriptedServer(Reply.Value("hello", 3));
         using RaftStoreClient client = Clients.WithLongTimeouts(broken.Endpoint, server.Endpoint);
 
         GetResult result = await client.ReadAsync("k");
@@ -45,8 +45,8 @@ public sealed class ReadRetryTests
     [Fact]
     public Task Get_NodeSilent_NextIsAsked() => Clients.WithEnoughTimeAsync(async timeout =>
     {
-        using var silent = new ScriptedServer(_ => Reply.Silence);
-        using var server = new ScriptedServer(_ => Reply.Value("hello", 3));
+        using var silent = new ScriptedServer(Reply.Silence);
+        using var server = new ScriptedServer(Reply.Value("hello", 3));
         using var client = Clients.Plain(new RaftStoreClientOptions
         {
             Endpoints = [silent.Endpoint, server.Endpoint],
@@ -62,8 +62,8 @@ public sealed class ReadRetryTests
     [Fact]
     public Task Get_OneRefusesOthersSilent_ReportsTheRefusal() => Clients.WithEnoughTimeAsync(async timeout =>
     {
-        using var silent = new ScriptedServer(_ => Reply.Silence);
-        using var refusing = new ScriptedServer(_ => Reply.Problem(503, "no-leader", null));
+        using var silent = new ScriptedServer(Reply.Silence);
+        using var refusing = new ScriptedServer(Reply.Problem(503, "no-leader", null));
         using RaftStoreClient client = Clients.Hasty(timeout, silent.Endpoint, refusing.Endpoint, ScriptedServer.RefusingEndpoint());
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
@@ -81,7 +81,7 @@ public sealed class ReadRetryTests
     [Fact]
     public Task Get_NobodyRespondsInTime_IsNotApplied() => Clients.WithEnoughTimeAsync(async timeout =>
     {
-        using var silent = new ScriptedServer(_ => Reply.Silence);
+        using var silent = new ScriptedServer(Reply.Silence);
         using RaftStoreClient client = Clients.Hasty(timeout, silent.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
@@ -109,7 +109,7 @@ public sealed class ReadRetryTests
     [Fact]
     public async Task Get_MissingKey_IsNullWithTheStoresRevision()
     {
-        using var server = new ScriptedServer(_ => Reply.NotFound("RaftStore-Node: n1"));
+        using var server = new ScriptedServer(Reply.NotFound("RaftStore-Node: n1"));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         GetResult result = await client.ReadAsync("k");
@@ -120,7 +120,7 @@ public sealed class ReadRetryTests
     [Fact]
     public async Task Get_NotFoundFromSomethingElse_IsAFailure()
     {
-        using var server = new ScriptedServer(_ => Reply.Empty(404));
+        using var server = new ScriptedServer(Reply.Empty(404));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
@@ -131,7 +131,7 @@ public sealed class ReadRetryTests
     [Fact]
     public async Task Get_SuccessFromSomethingElse_IsAFailure()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, "<html>"));
+        using var server = new ScriptedServer(Reply.Json(200, "<html>"));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
@@ -177,7 +177,7 @@ public sealed class ReadRetryTests
     [Fact]
     public async Task Status_OneNode_AsksNoOther()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"id":"1","name":"n1"}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"id":"1","name":"n1"}"""));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         NodeStatus status = await client.Maintenance.StatusAsync(server.Endpoint);

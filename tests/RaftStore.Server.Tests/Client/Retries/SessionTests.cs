@@ -190,7 +190,7 @@ public sealed class SessionTests
         await using RaftStoreClient client = Clients.Default(
             [server.Endpoint], options => options.CredentialProvider = _ => new(RaftStoreCredentials.FromToken($"t{Interlocked.Increment(ref fetched)}")));
 
-        Assert.All(await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => client.GetStringAsync("k"))), value => Assert.Equal("v", value));
+        Assert.All(await Concurrently.RunAsync(8, _ => client.GetStringAsync("k")), value => Assert.Equal("v", value));
 
         Assert.Equal(2, fetched);
     }

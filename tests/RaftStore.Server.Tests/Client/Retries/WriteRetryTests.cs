@@ -15,8 +15,8 @@ public sealed class WriteRetryTests
     [MemberData(nameof(Writes))]
     public async Task Write_ConnectionClosedWithoutResponse_IsUnknownAndSentOnce(string write)
     {
-        using var server = new ScriptedServer(_ => Reply.Close);
-        using var other = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Close);
+        using var other = new ScriptedServer(Reply.Json(200, Written));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint, other.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
@@ -65,8 +65,8 @@ public sealed class WriteRetryTests
     [MemberData(nameof(Writes))]
     public Task Write_NoResponseInTime_IsUnknownAndSentOnce(string write) => Clients.WithEnoughTimeAsync(async timeout =>
     {
-        using var server = new ScriptedServer(_ => Reply.Silence);
-        using var other = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Silence);
+        using var other = new ScriptedServer(Reply.Json(200, Written));
         using RaftStoreClient client = Clients.Hasty(timeout, server.Endpoint, other.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
@@ -153,7 +153,7 @@ public sealed class WriteRetryTests
     public async Task Put_RefusedAsNotApplied_IsRepeatedElsewhere(int status)
     {
         using var refusing = new ScriptedServer(_ => Reply.Problem(status, "no-leader", "not-applied"));
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Written));
         using RaftStoreClient client = Clients.WithLongTimeouts(refusing.Endpoint, server.Endpoint);
 
         PutResult result = await client.PutAsync("k", "v");
@@ -224,7 +224,7 @@ public sealed class WriteRetryTests
     public async Task Put_OtherRefusals_AreFinalWithTheirOutcome(int status, string? outcome, WriteOutcome expected)
     {
         using var server = new ScriptedServer(_ => Reply.Problem(status, "x", outcome));
-        using var other = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var other = new ScriptedServer(Reply.Json(200, Written));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint, other.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
@@ -242,7 +242,7 @@ public sealed class WriteRetryTests
     [InlineData(503, WriteOutcome.Unknown)]
     public async Task Put_RefusalWithoutBody_IsJudgedByItsStatus(int status, WriteOutcome expected)
     {
-        using var other = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var other = new ScriptedServer(Reply.Json(200, Written));
         using var server = new ScriptedServer(_ => Reply.Empty(status, $"Location: {other.Endpoint}v1/kv/k"));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 

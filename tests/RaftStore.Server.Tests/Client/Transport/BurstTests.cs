@@ -30,7 +30,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         LineLogger log = new();
         await using RaftStoreClient client = Connect(connections, options =>
             (options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory) = (TimeSpan.FromMilliseconds(50), Eventually.Deadline, log));
-        Task gets = Task.WhenAll(Enumerable.Range(0, 200).Select(_ => client.GetAsync("app/slow", Alone)));
+        Task gets = Concurrently.RunAsync(200, _ => client.GetAsync("app/slow", Alone));
 
         await Eventually.HoldsAsync("calls have retried", () => log.Lines.Any(line => line.StartsWith("Attempt 3")));
 
@@ -78,7 +78,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         await using RaftStoreClient client = Connect(new CountedConnections(), options => options.ExactlyOnce = false);
         Task tooLarge = client.PutAsync("app/huge", new byte[3 << 20]);
 
-        await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => client.PutAsync("app/small", "v")));
+        await Concurrently.RunAsync(50, _ => client.PutAsync("app/small", "v"));
 
         RaftStoreException failure = await Clients.FailsAsync(() => tooLarge);
         Assert.Equal((RaftStoreErrorCode.ValueTooLarge, WriteOutcome.NotApplied), (failure.Code, failure.Outcome));
@@ -115,7 +115,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         await client.PutAsync($"{key}/large", large);
         await using ILockHandle held = await client.Locks.AcquireAsync($"{key}/lock", new LockOptions { Ttl = TimeSpan.FromHours(1) });
 
-        await Task.WhenAll(Enumerable.Range(0, calls).Select(n => (n % 200, n % 4) switch
+        await Concurrently.RunAsync(calls, n => (n % 200, n % 4) switch
         {
             (0, _) => client.PutAsync($"{key}/large", large),
             (1, _) => client.GetAsync($"{key}/large", Alone),
@@ -125,7 +125,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
             (_, 1) => client.GetAsync(key, Alone),
             (_, 2) => client.DeleteAsync($"{key}/none"),
             _ => (Task)client.PutAsync(key, "v"),
-        }));
+        });
 
         Assert.Equal((calls / 4) - (calls / 200), (await client.GetAsync(key))!.Version);
         Assert.InRange(connections.MostToOneNode, 1, 3);

@@ -40,7 +40,7 @@ public sealed class Http2Tests
     [Fact]
     public async Task Address_SpeaksOnlyHttp1AtFirst_IsUpgradedLater()
     {
-        using ScriptedServer early = new(_ => Reply.Json(200, """{"revision":7,"version":1,"deleted":1}"""));
+        using ScriptedServer early = new(Reply.Json(200, """{"revision":7,"version":1,"deleted":1}"""));
         using Http2Server late = new(Http2Reply.Success);
         ManualClock clock = new();
         Uri target = early.Endpoint;
@@ -92,10 +92,10 @@ public sealed class Http2Tests
     [Fact]
     public async Task Burst_ProxyRefusesHttp2_OpensFewConnections()
     {
-        using ScriptedServer proxy = new(_ => Reply.Json(200, """{"revision":7,"version":1,"deleted":1}"""));
+        using ScriptedServer proxy = new(Reply.Json(200, """{"revision":7,"version":1,"deleted":1}"""));
         await using RaftStoreClient client = Clients.Default([proxy.Endpoint], options => options.ExactlyOnce = false);
 
-        await Task.WhenAll(Enumerable.Range(0, 500).Select(_ => client.PutAsync("k", "v")));
+        await Concurrently.RunAsync(500, _ => client.PutAsync("k", "v"));
 
         Assert.Equal(500, proxy.Requests.Count);
         Assert.InRange(proxy.Connections, 1, 40);

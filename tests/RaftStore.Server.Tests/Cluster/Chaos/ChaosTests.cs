@@ -55,13 +55,13 @@ public sealed class ChaosTests(ITestOutputHelper output)
                     return false;
                 }
 
-                index ??= hash.GetProperty("index").GetInt64();
-                if (hash.GetProperty("index").GetInt64() != index)
+                index ??= hash.Number("index");
+                if (hash.Number("index") != index)
                 {
                     return false;
                 }
 
-                hashes[node.Name] = hash.GetProperty("hash").GetString()!;
+                hashes[node.Name] = hash.Text("hash")!;
             }
 
             return true;

@@ -20,7 +20,7 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
 
     public long Unknown => Volatile.Read(ref _unknown);
 
-    public void Start() => _running = Task.WhenAll(Enumerable.Range(0, clients).Select(number => Task.Run(() => RunClientAsync(number))));
+    public void Start() => _running = Concurrently.RunAsync(clients, number => Task.Run(() => RunClientAsync(number)));
 
     /// <summary>Returns once this many more operations have succeeded.</summary>
     public Task DoneAsync(long more)

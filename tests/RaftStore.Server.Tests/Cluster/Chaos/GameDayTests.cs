@@ -26,7 +26,7 @@ public sealed class GameDayTests : IAsyncLifetime
 
         Assert.True(code == 0, output);
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(output.Split('\n')[0]);
-        Assert.Equal("linearizable", json.GetProperty("verdict").GetString());
+        Assert.Equal("linearizable", json.Text("verdict"));
         Assert.True(json.GetProperty("faults").GetInt32() >= 1, output);
         Assert.True(json.GetProperty("answered").GetInt32() >= 200, output);
         Assert.Equal(3, json.GetProperty("stateHash").EnumerateObject().Count() - 1);

@@ -14,11 +14,11 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
     public async Task SerializableRead_AfterAWriteThroughTheSameFollower_ShowsIt()
     {
         TestCluster cluster = shared.Cluster;
-        TestNode follower = (await cluster.FollowersAsync())[0];
+        TestNode follower = await cluster.FollowerAsync();
         await cluster.HoldsAsync("the rules are upgraded", async () => await TestCluster.StatusNumberAsync(follower, "rulesVersion") > 1);
-        using EtcdCaller etcd = new(new Uri(follower.ClientAddress));
+        using EtcdCaller etcd = new(follower.ClientUrl);
 
-        await Task.WhenAll(Enumerable.Range(0, 4).Select(async client =>
+        await Concurrently.RunAsync(4, async client =>
         {
             for (int i = 0; i < 50; i++)
             {
@@ -26,7 +26,7 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
                 RangeResponse read = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes($"k{client}"), Serializable = true });
                 Assert.Equal(revision, read.Kvs?[0].ModRevision);
             }
-        }));
+        });
     }
 
     // A node that a stall has left without a quorum starts a watch at its own revision, so the series may be repeated.
@@ -40,8 +40,8 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
         {
             using var stream = etcd.Open(EtcdMethods.Watch);
             long revision = (await shared.Cluster.PutAsync(leader, "watched", $"{i}")).Revision;
-            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("watched") } });
-            holds = (await NextAsync(stream)).Header!.Revision >= revision;
+            await stream.CreateAsync(new WatchCreateRequest { Key = Bytes("watched") });
+            holds = (await stream.NextAsync()).Header!.Revision >= revision;
         }
 
         return holds;
@@ -53,11 +53,11 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, Faults);
         TestNode leader = await cluster.LeaderAsync();
-        TestNode hung = (await cluster.FollowersAsync())[0];
-        using EtcdCaller etcd = new(new Uri(hung.ClientAddress));
+        TestNode hung = await cluster.FollowerAsync();
+        using EtcdCaller etcd = new(hung.ClientUrl);
         using var grpc = etcd.Open(EtcdMethods.Watch);
-        await grpc.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
-        Assert.True((await NextAsync(grpc)).Created);
+        await grpc.CreateAsync(new WatchCreateRequest { Key = Bytes("k") });
+        Assert.True((await grpc.NextAsync()).Created);
         using HttpClient http = new();
         using StreamReader events = new(await http.GetStreamAsync($"{hung.ClientAddress}/v1/watch?key=k&progress=10m"));
 
@@ -67,7 +67,7 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
             await cluster.PutAsync(leader, $"other/{i}", new string('x', 1 << 20));
         }
 
-        RpcException end = await Assert.ThrowsAsync<RpcException>(() => NextAsync(grpc));
+        RpcException end = await Assert.ThrowsAsync<RpcException>(() => grpc.NextAsync());
         Assert.Equal(StatusCode.Unavailable, end.StatusCode);
         Assert.Contains("does not keep up", end.Status.Detail);
         Assert.StartsWith("event: progress", await events.ReadToEndAsync().WaitAsync(Eventually.Deadline));

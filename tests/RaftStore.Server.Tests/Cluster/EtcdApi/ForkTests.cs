@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json.Nodes;
 using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
@@ -84,14 +85,14 @@ public sealed class ForkTests
         string[] source = isFromEtcd ? ["--from-etcd", from.Nodes[0].ClientAddress, "--once"] : [file];
         await to.PutAsync(to.Nodes[0], "trial", "");
         await KvctlAsync("del", "trial", "--endpoints", to.Nodes[0].ClientAddress);
-        using EtcdCaller early = new(new Uri(to.Nodes[0].ClientAddress));
+        using EtcdCaller early = new(to.Nodes[0].ClientUrl);
         using var watch = early.Open(EtcdMethods.Watch);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes(watched), StartRevision = last + 1 } });
-        Assert.True((await NextAsync(watch)).Created);
+        await watch.CreateAsync(new WatchCreateRequest { Key = Bytes(watched), StartRevision = last + 1 });
+        Assert.True((await watch.NextAsync()).Created);
 
         await KvctlAsync(["import", .. source, "--endpoints", to.Nodes[0].ClientAddress]);
 
-        Assert.True(await NextAsync(watch) is { Canceled: true } end && end.CompactRevision > last);
+        Assert.True(await watch.NextAsync() is { Canceled: true } end && end.CompactRevision > last);
         Assert.True((await to.GetAsync(to.Nodes[0], "k")).ModRevision > last);
         await AssertCompactedAsync(to.Nodes[0], last);
     }
@@ -103,7 +104,7 @@ public sealed class ForkTests
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         await from.PutAsync(from.Nodes[0], "k", "v");
-        using EtcdCaller etcd = new(new Uri(to.Nodes[0].ClientAddress));
+        using EtcdCaller etcd = new(to.Nodes[0].ClientUrl);
         await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "a long password" });
         await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
         await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
@@ -127,7 +128,7 @@ public sealed class ForkTests
         await cluster.PutAsync(node, "k", "v");
 
         Assert.Equal(400, (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/revision/bump", $$"""{"above":{{1L << 51}}}""")).Status);
-        Assert.Equal(200, (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/revision/bump", $$"""{"above":{{1L << 49}}}""")).Status);
+        await node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/revision/bump", $$"""{"above":{{1L << 49}}}""");
 
         await KvctlAsync("snapshot", "save", backup, "--endpoints", node.ClientAddress);
         await KvctlAsync("snapshot", "restore", backup, "--data", node.DataPath + "2", "--peer", node.PeerAddress);
@@ -143,17 +144,17 @@ public sealed class ForkTests
     private static async Task<(long Token, long Lease)> LockAsync(TestNode node)
     {
         JsonNode held = JsonNode.Parse((await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/job", """{"ttl":"1h","wait":"0s"}""")).Body)!;
-        return ((long)held["token"]!, long.Parse((string)held["lease"]!, System.Globalization.CultureInfo.InvariantCulture));
+        return ((long)held["token"]!, long.Parse((string)held["lease"]!, CultureInfo.InvariantCulture));
     }
 
     private static async Task AssertCompactedAsync(TestNode node, long revision)
     {
         Assert.Equal(410, (await node.Http.SendJsonAsync(HttpMethod.Get, $"/v1/kv/k?revision={revision}", null)).Status);
         Assert.Equal(410, (await node.Http.SendJsonAsync(HttpMethod.Get, $"/v1/watch?key=k&from_revision={revision + 1}", null)).Status);
-        using EtcdCaller etcd = new(new Uri(node.ClientAddress));
+        using EtcdCaller etcd = new(node.ClientUrl);
         using var watch = etcd.Open(EtcdMethods.Watch);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k"), StartRevision = revision + 1 } });
-        Assert.True((await NextAsync(watch)).Created);
-        Assert.True(await NextAsync(watch) is { Canceled: true } end && end.CompactRevision > revision);
+        await watch.CreateAsync(new WatchCreateRequest { Key = Bytes("k"), StartRevision = revision + 1 });
+        Assert.True((await watch.NextAsync()).Created);
+        Assert.True(await watch.NextAsync() is { Canceled: true } end && end.CompactRevision > revision);
     }
 }

@@ -34,7 +34,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
-        using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
+        using EtcdCaller target = new(to.Nodes[0].ClientUrl);
         await target.PutAsync("precious", "1");
         string[] arguments = ["import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Nodes[0].ClientAddress];
 
@@ -50,7 +50,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
     public async Task Import_UsersAndRoles_AreAddedWithoutWideningOrOverwriting()
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
-        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
+        using EtcdCaller source = new(from.Nodes[0].ClientUrl), target = new(to.Nodes[0].ClientUrl);
         Permission folder = new() { Key = Bytes("app/"), RangeEnd = Bytes("app0") }, single = new() { Key = Bytes("k"), PermType = PermissionType.Write };
         await AddRoleAsync(source, "new", folder, single);
         await Task.WhenAll(AddRoleAsync(source, "same", folder), AddRoleAsync(source, "wider", single), AddRoleAsync(source, "admin"));
@@ -76,12 +76,12 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
     public async Task Import_PermissionRevokedWhileItFollows_FailsAndNamesTheRole()
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
-        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
+        using EtcdCaller source = new(from.Nodes[0].ClientUrl);
         await AddRoleAsync(source, "app", new Permission { Key = Bytes("secret") });
         await AddUserAsync(source, "web", "app");
         string[] arguments = ["import", "--from-etcd", from.Nodes[0].ClientAddress, "--endpoints", to.Nodes[0].ClientAddress];
         using IRunningProgram import = InProcessKvctl.Start(arguments);
-        await Eventually.HoldsAsync("the import follows", () => import.Output.Contains("following the changes"), () => import.Output);
+        await import.PrintsAsync("following the changes");
 
         await source.CallAsync(EtcdMethods.RoleRevokePermission, new AuthRoleRequest { Role = "app", Key = Bytes("secret") });
         import.Terminate();
@@ -101,7 +101,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
         Requires.Programs("etcd");
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
         using RealEtcd to = await RealEtcd.StartAsync();
-        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Address));
+        using EtcdCaller source = new(from.Nodes[0].ClientUrl), target = new(new Uri(to.Address));
         await AddUserAsync(source, "root", "root");
 
         Assert.Equal(0, (await InProcessKvctl.RunAsync("import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Address)).Code);
@@ -128,7 +128,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
-        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
+        using EtcdCaller source = new(from.Nodes[0].ClientUrl);
         using CancellationTokenSource end = new();
         Task writing = Task.Run(async () =>
         {

@@ -21,7 +21,7 @@ public sealed class KubernetesTests
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode leader = await cluster.LeaderAsync();
         TestNode[] others = [.. cluster.Nodes.Where(node => node != leader)];
-        using EtcdCaller store = new(new Uri(others[0].ClientAddress));
+        using EtcdCaller store = new(others[0].ClientUrl);
         for (int i = 0; i < Objects; i++)
         {
             Assert.True((await CreateAsync(store, Name(i), "0")).Succeeded);
@@ -30,7 +30,7 @@ public sealed class KubernetesTests
 
         using Cache cache = new();
         await cache.ListAsync(store);
-        Task following = cache.FollowAsync([.. others.Select(node => new Uri(node.ClientAddress))]);
+        Task following = cache.FollowAsync([.. others.Select(node => node.ClientUrl)]);
         Task<(int Done, int Unknown)>[] controllers = [.. Enumerable.Range(0, Controllers).Select(number => Task.Run(() => ControlAsync(store, number)))];
         await CompactAsync(store, version: 0);
         leader.Kill();
@@ -73,7 +73,7 @@ public sealed class KubernetesTests
             string key = Name((controller + i) % Objects);
             try
             {
-                KeyValue was = (await store.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes(key) })).Kvs!.Single();
+                KeyValue was = (await store.GetAsync(key)).Kvs!.Single();
                 bool isDone = false;
                 while (!isDone)
                 {
@@ -196,7 +196,7 @@ public sealed class KubernetesTests
                 };
                 try
                 {
-                    await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
+                    await stream.CreateAsync(create);
                     while (await stream.ResponseStream.MoveNext(_stop.Token))
                     {
                         Apply(stream.ResponseStream.Current);

@@ -24,7 +24,7 @@ public sealed class MemoryCaseTests : IDisposable
     public async Task FullStore_RefusesPutsButIsReadRestartedAndEmptied()
     {
         await StartAsync(3, "--log-retention-size", "0", "--snapshot-log-size", "64MiB");
-        TestNode follower = (await _cluster.FollowersAsync())[0];
+        TestNode follower = await _cluster.FollowerAsync();
         TestNode away = (await _cluster.FollowersAsync())[1];
         long term = await _cluster.TermAsync();
         away.Kill();
@@ -70,8 +70,8 @@ public sealed class MemoryCaseTests : IDisposable
             await etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("hot"), Value = new byte[1 << 20] });
         }
 
-        await Task.WhenAll(Enumerable.Range(0, 500).Select(_ => etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("hot"), IgnoreValue = true })));
-        await Task.WhenAll(Enumerable.Range(0, 16).Select(_ => etcd.CallAsync(EtcdMethods.Txn, KeepValues(30))));
+        await Concurrently.RunAsync(500, _ => etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("hot"), IgnoreValue = true }));
+        await Concurrently.RunAsync(16, _ => etcd.CallAsync(EtcdMethods.Txn, KeepValues(30)));
         Assert.Equal(StatusCode.InvalidArgument, (await etcd.RefusalAsync(EtcdMethods.Txn, KeepValues(64))).Code);
         node.Kill();
         node.Start(Runner);
@@ -95,12 +95,12 @@ public sealed class MemoryCaseTests : IDisposable
         foreach (WatchCreateRequest request in new[] { prefix with { PrevKv = true }, prefix, new() { Key = KeyOf(7, 10), PrevKv = true } })
         {
             await watch.RequestStream.WriteAsync(new() { CreateRequest = request });
-            Assert.True((await NextAsync(watch)).Created);
+            Assert.True((await watch.NextAsync()).Created);
         }
 
         await etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = prefix.Key, RangeEnd = prefix.RangeEnd });
 
-        WatchResponse[] responses = [await NextAsync(watch), await NextAsync(watch), await NextAsync(watch)];
+        WatchResponse[] responses = [await watch.NextAsync(), await watch.NextAsync(), await watch.NextAsync()];
         Assert.Equal([(true, 0), (false, 20_000), (false, 1)], responses.OrderBy(one => one.WatchId).Select(one => (one.Canceled, one.Events?.Count ?? 0)));
     }
 
@@ -120,7 +120,7 @@ public sealed class MemoryCaseTests : IDisposable
             await etcd.PutAsync("meanwhile", "v");
             for (int seen = 0; seen < Keys;)
             {
-                WatchResponse response = await NextAsync(watch);
+                WatchResponse response = await watch.NextAsync();
                 Assert.False(response.Canceled);
                 seen += response.Events?.Count ?? 0;
                 if (response.Events is not null && Interlocked.Increment(ref responses) is 5 or 25)
@@ -166,7 +166,7 @@ public sealed class MemoryCaseTests : IDisposable
         // The first transaction visits four million keys, which the default limit refuses.
         TestNode leader = await StartAsync(3);
         await leader.Http.SendJsonAsync(HttpMethod.Patch, "/v1/cluster/settings", """{"requestCostMax":5000000}""");
-        TestNode follower = (await _cluster.FollowersAsync())[0];
+        TestNode follower = await _cluster.FollowerAsync();
         EtcdCaller etcd = Connect(follower);
         long before = await etcd.PutAsync("a", "v");
         await FillAsync(etcd, Keys, keyBytes: 20, valueBytes: 200);
@@ -182,7 +182,7 @@ public sealed class MemoryCaseTests : IDisposable
 
         string json = """{"encoding":"utf8","success":[{"put":{"key":"a","value":""}},{"get":{"prefix":"k/","limit":15000}}]}""";
         (int status, string body) = await follower.Http.SendJsonAsync(HttpMethod.Post, "/v1/txn", json);
-        JsonElement page = JsonDocument.Parse(body).RootElement.GetProperty("responses")[1].GetProperty("get");
+        JsonElement page = JsonElement.Parse(body).GetProperty("responses")[1].GetProperty("get");
         Assert.Equal((200, 15_000, true), (status, page.GetProperty("items").GetArrayLength(), page.GetProperty("more").GetBoolean()));
 
         RequestOp delete = new() { RequestDeleteRange = new() { Key = all.Key, RangeEnd = all.RangeEnd, PrevKv = true } };
@@ -247,13 +247,13 @@ public sealed class MemoryCaseTests : IDisposable
         await _cluster.AllReadyAsync();
         TestNode leader = await _cluster.LeaderAsync();
         await _cluster.HoldsAsync("the quota follows the memory",
-            async () => (await leader.Http.JsonAsync("/v1/status"))!.Value.GetProperty("quota").GetProperty("limitBytes").GetInt64() == 96 << 20);
+            async () => (await leader.Http.JsonAsync("/v1/status"))!.Value.GetProperty("quota").Number("limitBytes") == 96 << 20);
         return leader;
     }
 
     private EtcdCaller Connect(TestNode node)
     {
-        EtcdCaller etcd = new(new Uri(node.ClientAddress), lifetimeMinutes: 8);
+        EtcdCaller etcd = new(node.ClientUrl, lifetimeMinutes: 8);
         _owned.Add(etcd);
         return etcd;
     }

@@ -13,11 +13,11 @@ public sealed class MirrorTests
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
-        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
-        using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
+        using EtcdCaller source = new(from.Nodes[0].ClientUrl);
+        using EtcdCaller target = new(to.Nodes[0].ClientUrl);
         using ServerProcess mirror = ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath,
             "mirror", "--from", from.Nodes[0].ClientAddress, "--prefix", "p/", "--endpoints", to.Nodes[0].ClientAddress]);
-        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
+        await mirror.PrintsAsync("following");
 
         // 4 MiB leave no room for the checkpoint under the usual limit.
         const int Longest = (1 << 20) + 32;
@@ -36,7 +36,7 @@ public sealed class MirrorTests
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         using IRunningProgram mirror = Start("--from", from.Nodes[0].ClientAddress);
-        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
+        await mirror.PrintsAsync("following");
 
         using IRunningProgram refused = Start("promote");
         Assert.Equal(3, await refused.ExitCodeAsync());
@@ -52,10 +52,10 @@ public sealed class MirrorTests
     public async Task Promote_ResumedAfterAWriteToTheSource_IsRefusedUntilTheKeysAreEqual()
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
-        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
+        using EtcdCaller source = new(from.Nodes[0].ClientUrl), target = new(to.Nodes[0].ClientUrl);
         await source.PutAsync("p/a", "1");
         using IRunningProgram mirror = StartMirror(from, to);
-        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
+        await mirror.PrintsAsync("following");
         mirror.Terminate();
         await mirror.ExitCodeAsync();
 
@@ -76,9 +76,9 @@ public sealed class MirrorTests
     public async Task Mirror_ForeignWriteWhileTheCheckpointCannotGrow_StopsAndNamesTheKey()
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
-        using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
+        using EtcdCaller target = new(to.Nodes[0].ClientUrl);
         using IRunningProgram mirror = StartMirror(from, to);
-        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
+        await mirror.PrintsAsync("following");
 
         using IRunningProgram recent = StartMirror(from, to, "status", "--max-lag", "1h");
         Assert.Equal(0, await recent.ExitCodeAsync());
@@ -101,12 +101,12 @@ public sealed class MirrorTests
     public async Task Promote_FullStandbyWithALeasedKey_SaysWhatIsLeftAndFinishesLater()
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
-        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
+        using EtcdCaller source = new(from.Nodes[0].ClientUrl), target = new(to.Nodes[0].ClientUrl);
         using IRunningProgram put = StartKvctl(from, "put", "p/leased", "1", "--ttl", "1h");
         Assert.Equal(0, await put.ExitCodeAsync());
         await source.PutAsync("p/large", new string('v', 20_000));
         using IRunningProgram mirror = StartMirror(from, to);
-        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
+        await mirror.PrintsAsync("following");
         mirror.Terminate();
         await mirror.ExitCodeAsync();
         using IRunningProgram late = StartMirror(from, to, "status", "--max-lag", "1ms"), quota = StartKvctl(to, "settings", "set", "quotaBytes=16384");
@@ -146,7 +146,7 @@ public sealed class MirrorTests
     public async Task Txn_OfAMirrorOnASmallNode_IsLimitedByItsMemory()
     {
         using TestCluster cluster = await TestCluster.StartAsync(1, "--max-memory", "256MiB");
-        using EtcdCaller client = new(new Uri(cluster.Nodes[0].ClientAddress));
+        using EtcdCaller client = new(cluster.Nodes[0].ClientUrl);
         TxnRequest request = new()
         {
             Compare = [new Compare { Key = Bytes("__mirror/p/") }],
@@ -159,7 +159,7 @@ public sealed class MirrorTests
     /// <summary>Mirrors into an open store in which a lease ends during the copy, and promotes without the source.</summary>
     private static async Task FailBackAsync(TestCluster from, string to, string aboutRevisions)
     {
-        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to));
+        using EtcdCaller source = new(from.Nodes[0].ClientUrl), target = new(new Uri(to));
         long[] leases = [await GrantAsync(source), await GrantAsync(source)];
         await Task.WhenAll(source.PutAsync("p/a", "1", leases[0]), source.PutAsync("p/b", "1", leases[0]), source.PutAsync("p/c", "1", leases[1]));
         string token = Path.Combine(from.Directory, "token");
@@ -190,7 +190,7 @@ public sealed class MirrorTests
         Assert.Equal("p/c", Text(Assert.Single((await target.ListAsync("p/")).Kvs!).Key));
         Assert.Single((await target.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest())).Leases!);
 
-        static async Task<long> GrantAsync(EtcdCaller store) => (await store.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 3600 })).Id;
+        static async Task<long> GrantAsync(EtcdCaller store) => await store.GrantAsync(3600);
     }
 
     /// <returns>A token of root.</returns>

@@ -18,7 +18,7 @@ public sealed class NoLeaderTests
         await cluster.PutAsync(left, "k", "v");
         await cluster.GetAsync(left, "k");
         cluster.Nodes[1].Kill();
-        using EtcdCaller etcd = new(new Uri(left.ClientAddress));
+        using EtcdCaller etcd = new(left.ClientUrl);
         await cluster.HoldsAsync("it has no leader", async () => (await etcd.CallAsync(EtcdMethods.Status, new EmptyRequest())).Leader == 0);
         RequestOp stale = new() { RequestRange = new RangeRequest { Key = Bytes("k"), Serializable = true } };
         RequestOp linearizable = new() { RequestRange = new RangeRequest { Key = Bytes("k") } };
@@ -30,11 +30,11 @@ public sealed class NoLeaderTests
         WatchRequest watch = new() { CreateRequest = new WatchCreateRequest { Key = Bytes("k"), StartRevision = 1 } };
         Assert.Equal("etcdserver: no leader", (await etcd.RefusalAsync(EtcdMethods.Watch, watch, [new("hasleader", "true")])).Message);
         using HttpClient gateway = new() { DefaultRequestHeaders = { { "Grpc-Metadata-hasleader", "true" } } };
-        Assert.Equal(503, (int)(await gateway.PostAsync(new Uri(new Uri(left.ClientAddress), "/v3/watch"), new StringContent("{}"))).StatusCode);
+        Assert.Equal(503, (int)(await gateway.PostAsync(new Uri(left.ClientUrl, "/v3/watch"), new StringContent("{}"))).StatusCode);
 
         using var progress = etcd.Open(EtcdMethods.Watch);
         await progress.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new() });
-        Assert.Equal(read.Header!.Revision, (await NextAsync(progress)).Header!.Revision);
+        Assert.Equal(read.Header!.Revision, (await progress.NextAsync()).Header!.Revision);
         Assert.Equal(read.Header.Revision, (await etcd.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest())).Header!.Revision);
     }
 

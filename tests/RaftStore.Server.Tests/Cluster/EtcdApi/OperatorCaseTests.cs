@@ -15,10 +15,10 @@ public sealed class OperatorCaseTests
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode node = await cluster.LeaderAsync();
-        using EtcdCaller etcd = new(new Uri(node.ClientAddress));
+        using EtcdCaller etcd = new(node.ClientUrl);
         int written = 0;
         bool isDone = false;
-        Task writing = Task.WhenAll(Enumerable.Range(0, 4).Select(_ => cluster.HoldsAsync("the restart is over", async () =>
+        Task writing = Concurrently.RunAsync(4, _ => cluster.HoldsAsync("the restart is over", async () =>
         {
             try
             {
@@ -31,7 +31,7 @@ public sealed class OperatorCaseTests
             }
 
             return Volatile.Read(ref isDone);
-        })));
+        }));
         await cluster.HoldsAsync("it is written to", () => Task.FromResult(written > 20));
 
         Assert.Equal(0, await node.StopAsync());
@@ -117,7 +117,7 @@ public sealed class OperatorCaseTests
         lost.Start();
 
         await cluster.HoldsAsync("it has a vote", async () => await cluster.RoleOfAsync("n3") == "voter" && await lost.Http.IsReadyAsync());
-        using EtcdCaller etcd = new(new Uri(lost.ClientAddress));
+        using EtcdCaller etcd = new(lost.ClientUrl);
         Assert.Equal("v", Text((await etcd.ListAsync("k")).Kvs![0].Value));
     }
 

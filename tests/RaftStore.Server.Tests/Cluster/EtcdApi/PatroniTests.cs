@@ -66,8 +66,8 @@ public sealed class PatroniTests
             try
             {
                 using var cluster = JsonDocument.Parse(await _http.GetStringAsync($"http://127.0.0.1:{_port}/cluster"));
-                return cluster.RootElement.GetProperty("members").EnumerateArray().Any(member => member.GetProperty("name").GetString() == _name
-                    && member.GetProperty("role").GetString() == role && member.GetProperty("state").GetString() is { } now
+                return cluster.RootElement.Items("members").Any(member => member.Text("name") == _name
+                    && member.Text("role") == role && member.Text("state") is { } now
                     && (now == state || now == "streaming"));
             }
             catch (Exception e) when (e is HttpRequestException or SocketException or TaskCanceledException or JsonException)

@@ -17,7 +17,7 @@ public sealed class SnapshotTests
     {
         Requires.Programs("etcd", "etcdctl");
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
-        using EtcdCaller ours = new(new Uri(cluster.Nodes[0].ClientAddress));
+        using EtcdCaller ours = new(cluster.Nodes[0].ClientUrl);
         long revision = await FillAsync(ours);
         string file = Path.Combine(cluster.Directory, "saved.db");
         string restored = Path.Combine(cluster.Directory, "restored");
@@ -26,7 +26,7 @@ public sealed class SnapshotTests
         using JsonDocument status = JsonDocument.Parse(await EtcdctlAsync("snapshot", "status", file, "-w", "json"));
         await EtcdctlAsync("snapshot", "restore", file, "--data-dir", restored);
 
-        Assert.Equal(revision, status.RootElement.GetProperty("revision").GetInt64());
+        Assert.Equal(revision, status.RootElement.Number("revision"));
         using RealEtcd etcd = await RealEtcd.StartAsync(restored);
         using EtcdCaller theirs = new(new Uri(etcd.Address));
         Assert.Equal(await DescribeAsync(ours), await DescribeAsync(theirs));

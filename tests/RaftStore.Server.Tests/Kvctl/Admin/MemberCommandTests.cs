@@ -15,7 +15,7 @@ public sealed class MemberCommandTests
     [Fact]
     public async Task List_ReplacementWithTheLeadersName_ShowsOneLeader()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, Cluster));
+        using var server = new ScriptedServer(Reply.Json(200, Cluster));
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "list");
 
@@ -47,11 +47,11 @@ public sealed class MemberCommandTests
     [Fact]
     public async Task Remove_ResponseWithAWarning_SucceedsAndPrintsIt()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"id":"2","warning":"Zone a is needed."}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"id":"2","warning":"Zone a is needed."}"""));
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "remove", "n2");
 
-        Assert.Equal((0, "n2 was removed\n", "kvctl: warning: Zone a is needed.\n"), (ran.Code, ran.Text, ran.Error));
+        ran.AssertExit(0, "n2 was removed\n", "kvctl: warning: Zone a is needed.\n");
     }
 
     [Theory]

@@ -19,7 +19,7 @@ public sealed class MemberRepairCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2");
 
-        Assert.Equal((0, "n2 serves again: it has the leader's state of entry 70\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "n2 serves again: it has the leader's state of entry 70\n");
         Assert.Equal(
             ["kvctl: n2: waits for the leader's state", "kvctl: n2: receives the leader's state, 100 of 4096 bytes"],
             ran.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.TrimEnd()));
@@ -34,7 +34,7 @@ public sealed class MemberRepairCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2", "-o", "json");
 
-        Assert.Equal((0, "{\"member\":\"n2\",\"snapshotIndex\":70}\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "{\"member\":\"n2\",\"snapshotIndex\":70}\n");
     }
 
     [Fact]
@@ -44,7 +44,7 @@ public sealed class MemberRepairCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2", "--timeout", "1m");
 
-        Assert.Equal((0, "n2 serves again: it has the leader's state of entry 70\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "n2 serves again: it has the leader's state of entry 70\n");
     }
 
     [Fact]
@@ -55,7 +55,7 @@ public sealed class MemberRepairCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2");
 
-        Assert.Equal((0, "n2 serves again: it is not quarantined\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "n2 serves again: it is not quarantined\n");
     }
 
     [Fact]
@@ -69,8 +69,7 @@ public sealed class MemberRepairCommandTests
             return false;
         }
 
-        Assert.Equal(5, ran.Code);
-        Assert.Contains("n2 reports no progress", ran.Error);
+        ran.AssertReports(5, "n2 reports no progress");
         return true;
     });
 
@@ -81,7 +80,7 @@ public sealed class MemberRepairCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2", "--trust-state");
 
-        Assert.Equal((0, "n2 serves again: its own state is trusted\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "n2 serves again: its own state is trusted\n");
         Assert.Equal(Target + "?trust=true", server.Requests[0].Target);
     }
 
@@ -95,7 +94,7 @@ public sealed class MemberRepairCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2");
 
-        Assert.Equal((code, ""), (ran.Code, ran.Text));
+        ran.AssertExit(code, "");
         Assert.Single(server.Requests);
     }
 

@@ -9,7 +9,7 @@ public sealed class QuotaCommandTests
     [Fact]
     public async Task Set_SizeWithAUnit_SendsBytesAndSaysThatThePrefixIsAboveIt()
     {
-        using ScriptedServer server = new(_ => Reply.Json(200, Quota));
+        using ScriptedServer server = new(Reply.Json(200, Quota));
 
         Shell.Ran ran = await Shell.RunAsync(server, "quota", "set", "a", "10MiB", "--keys", "5");
 
@@ -24,7 +24,7 @@ public sealed class QuotaCommandTests
     [InlineData("a/", false)]
     public async Task Set_PrefixEndsWithAnAsterisk_WarnsThatItIsNoWildcard(string prefix, bool warns)
     {
-        using ScriptedServer server = new(_ => Reply.Json(200, Quota));
+        using ScriptedServer server = new(Reply.Json(200, Quota));
 
         Shell.Ran ran = await Shell.RunAsync(server, "quota", "set", prefix, "10MiB");
 
@@ -35,17 +35,17 @@ public sealed class QuotaCommandTests
     public async Task List_Json_IsTheServersObject()
     {
         const string List = $$"""{"revision":7,"quotas":[{{Quota}}]}""";
-        using ScriptedServer server = new(_ => Reply.Json(200, List));
+        using ScriptedServer server = new(Reply.Json(200, List));
 
         Shell.Ran ran = await Shell.RunAsync(server, "quota", "list", "-o", "json");
 
-        Assert.Equal((0, List + "\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, List + "\n");
     }
 
     [Fact]
     public async Task Delete_BinaryPrefixWithoutAQuota_ExitsWith1()
     {
-        using ScriptedServer server = new(_ => Reply.Problem(404, "quota-not-found", "not-applied"));
+        using ScriptedServer server = new(Reply.Problem(404, "quota-not-found", "not-applied"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "quota", "delete", "--base64", "AP8");
 
@@ -59,7 +59,7 @@ public sealed class QuotaCommandTests
     [InlineData("is not base64url", "a/", "1", "--base64")]
     public async Task Set_WrongUsage_SendsNothing(string error, params string[] args)
     {
-        using ScriptedServer server = new(_ => Reply.Json(200, Quota));
+        using ScriptedServer server = new(Reply.Json(200, Quota));
 
         Shell.Ran ran = await Shell.RunAsync(server, ["quota", "set", .. args]);
 

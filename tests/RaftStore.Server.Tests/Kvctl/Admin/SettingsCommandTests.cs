@@ -9,7 +9,7 @@ public sealed class SettingsCommandTests
     [Fact]
     public async Task Settings_Text_IsATable()
     {
-        using ScriptedServer server = new(_ => Reply.Json(200, Body));
+        using ScriptedServer server = new(Reply.Json(200, Body));
 
         Shell.Ran ran = await Shell.RunAsync(server, "settings");
 
@@ -23,22 +23,22 @@ public sealed class SettingsCommandTests
     [Fact]
     public async Task Settings_JsonAndStale_IsTheServersObject()
     {
-        using ScriptedServer server = new(_ => Reply.Json(200, Body));
+        using ScriptedServer server = new(Reply.Json(200, Body));
 
         Shell.Ran ran = await Shell.RunAsync(server, "settings", "-o", "json", "--consistency", "stale");
 
-        Assert.Equal((0, Body + "\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, Body + "\n");
         Assert.Equal("/v1/cluster/settings?consistency=stale", server.Requests[0].Target);
     }
 
     [Fact]
     public async Task Set_Some_SendsNumbersAndDurationsInOnePatch()
     {
-        using ScriptedServer server = new(_ => Reply.Json(200, Body));
+        using ScriptedServer server = new(Reply.Json(200, Body));
 
         Shell.Ran ran = await Shell.RunAsync(server, "settings", "set", "quotaBytes=1GiB", "historyAge=10m", "requestCostMax=7", "-o", "json");
 
-        Assert.Equal((0, Body + "\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, Body + "\n");
         Assert.Equal(("PATCH", "application/json"), (server.Requests[0].Method, server.Requests[0].Headers["Content-Type"]));
         Assert.Equal("""{"quotaBytes":1073741824,"historyAge":"10m","requestCostMax":7}""", server.Requests[0].BodyText);
     }
@@ -46,7 +46,7 @@ public sealed class SettingsCommandTests
     [Fact]
     public async Task Set_RefusedByTheServer_ReportsWhy()
     {
-        using ScriptedServer server = new(_ => Reply.Problem(400, "invalid-setting", "not-applied"));
+        using ScriptedServer server = new(Reply.Problem(400, "invalid-setting", "not-applied"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "settings", "set", "quota=1");
 
@@ -62,7 +62,7 @@ public sealed class SettingsCommandTests
     [InlineData("quotaBytes=")]
     public async Task Set_NotNameAndValue_ExitsWith2(string argument)
     {
-        using ScriptedServer server = new(_ => Reply.Json(200, Body));
+        using ScriptedServer server = new(Reply.Json(200, Body));
 
         Assert.Equal(2, (await Shell.RunAsync(server, "settings", "set", argument)).Code);
         Assert.Equal(2, (await Shell.RunAsync(server, "settings", "set", "a=1", "a=2")).Code);

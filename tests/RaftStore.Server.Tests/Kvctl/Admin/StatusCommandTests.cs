@@ -31,8 +31,8 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(one, "status", "-o", "json");
 
-        JsonElement members = JsonDocument.Parse(ran.Text).RootElement.GetProperty("members");
-        Assert.Equal(["n1", "n2"], members.EnumerateArray().Select(member => member.GetProperty("name").GetString()));
+        JsonElement members = JsonElement.Parse(ran.Text).GetProperty("members");
+        Assert.Equal(["n1", "n2"], members.EnumerateArray().Select(member => member.Text("name")));
         Assert.All(members.EnumerateArray(), member => Assert.True(member.GetProperty("reachable").GetBoolean()));
     }
 
@@ -56,12 +56,12 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync([one.Endpoint, gone], "status", "-o", "json");
 
-        JsonElement json = JsonDocument.Parse(ran.Text).RootElement;
+        JsonElement json = JsonElement.Parse(ran.Text);
         JsonElement other = json.GetProperty("members")[1];
         Assert.Equal(2, json.GetProperty("members").GetArrayLength());
         Assert.Equal(("n2", gone.Authority, false, "unreachable"), (
-            other.GetProperty("name").GetString(), other.GetProperty("address").GetString(), other.GetProperty("reachable").GetBoolean(),
-                other.GetProperty("health").GetString()));
+            other.Text("name"), other.Text("address"), other.GetProperty("reachable").GetBoolean(),
+                other.Text("health")));
         Assert.Equal(0, ran.Code);
     }
 
@@ -85,7 +85,7 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "status", "-o", "json");
 
-        Assert.Equal("forming", JsonDocument.Parse(ran.Text).RootElement.GetProperty("members")[0].GetProperty("health").GetString());
+        Assert.Equal("forming", JsonElement.Parse(ran.Text).GetProperty("members")[0].Text("health"));
         Assert.Equal(4, ran.Code);
     }
 
@@ -98,7 +98,7 @@ public sealed class StatusCommandTests
         Shell.Ran ran = await Shell.RunAsync(two, "status", "-o", "json");
 
         Assert.Equal(["unreachable", "healthy"],
-            JsonDocument.Parse(ran.Text).RootElement.GetProperty("members").EnumerateArray().Select(member => member.GetProperty("health").GetString()));
+            JsonElement.Parse(ran.Text).Items("members").Select(member => member.Text("health")));
     }
 
     [Fact]
@@ -120,9 +120,9 @@ public sealed class StatusCommandTests
         Shell.Ran text = await Shell.RunAsync([gone], "status");
         Shell.Ran json = await Shell.RunAsync([gone], "status", "-o", "json");
 
-        Assert.Equal((4, ""), (text.Code, text.Text));
+        text.AssertExit(4, "");
         Assert.Contains(gone.Authority, text.Error);
-        Assert.Equal((4, JsonValueKind.Null), (json.Code, JsonDocument.Parse(json.Text).RootElement.GetProperty("leader").ValueKind));
+        Assert.Equal((4, JsonValueKind.Null), (json.Code, JsonElement.Parse(json.Text).GetProperty("leader").ValueKind));
     }
 
     [Fact]
@@ -133,8 +133,7 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(one, "status");
 
-        Assert.Equal(6, ran.Code);
-        Assert.Contains("the states of n1 and n2 differ at applied index 1000", ran.Error);
+        ran.AssertReports(6, "the states of n1 and n2 differ at applied index 1000");
     }
 
     [Fact]
@@ -148,7 +147,7 @@ public sealed class StatusCommandTests
         Shell.Ran json = await Shell.RunAsync(one, "status", "-o", "json");
 
         Assert.Equal((0, "kvctl: backups are failing on n1: kvctl doctor shows why"), (text.Code, text.Error.TrimEnd()));
-        Assert.True(JsonDocument.Parse(json.Text).RootElement.GetProperty("members")[0].GetProperty("backupsFailing").GetBoolean());
+        Assert.True(JsonElement.Parse(json.Text).GetProperty("members")[0].GetProperty("backupsFailing").GetBoolean());
     }
 
     [Fact]
@@ -178,7 +177,7 @@ public sealed class StatusCommandTests
         Shell.Ran status = await Shell.RunAsync(one, "status", "-o", "json");
         Shell.Ran members = await Shell.RunAsync(one, "member", "list");
 
-        JsonElement dead = JsonDocument.Parse(status.Text).RootElement.GetProperty("members")[1];
+        JsonElement dead = JsonElement.Parse(status.Text).GetProperty("members")[1];
         Assert.False(dead.TryGetProperty("lag", out _), status.Text);
         Assert.DoesNotContain("987654321", members.Text);
     }
@@ -198,14 +197,14 @@ public sealed class StatusCommandTests
 
         Shell.Ran status = await Shell.RunAsync(one, "status", "-o", "json");
 
-        Assert.Equal(lag, JsonDocument.Parse(status.Text).RootElement.GetProperty("members")[1].GetProperty("lag").GetInt32());
+        Assert.Equal(lag, JsonElement.Parse(status.Text).GetProperty("members")[1].GetProperty("lag").GetInt32());
     }
 
     [Fact]
     public async Task Status_EndpointsOfTwoClusters_SaysSoAndExitsWith2()
     {
         using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n1", null)]);
-        using ScriptedServer two = new(_ => Reply.Json(200, """{"id":"1","name":"n1","clusterId":"other","role":"leader","term":9,"leader":"n1"}"""));
+        using ScriptedServer two = new(Reply.Json(200, """{"id":"1","name":"n1","clusterId":"other","role":"leader","term":9,"leader":"n1"}"""));
         using ScriptedServer three = Node("n2", "follower", "n1", applied: 100);
 
         Shell.Ran ran = await Shell.RunAsync([two.Endpoint, one.Endpoint, three.Endpoint], "status");
@@ -247,8 +246,8 @@ public sealed class StatusCommandTests
         Shell.Ran table = await Shell.RunAsync(one, "status");
 
         Assert.Equal([("1", "healthy"), ("2", "unreachable"), ("4", "healthy")],
-            JsonDocument.Parse(json.Text).RootElement.GetProperty("members").EnumerateArray()
-                .Select(member => (member.GetProperty("id").GetString(), member.GetProperty("health").GetString())));
+            JsonElement.Parse(json.Text).Items("members")
+                .Select(member => (member.Text("id"), member.Text("health"))));
         Assert.All(["n2 (id 2)", "n2 (id 4)"], name => Assert.Contains(name, table.Text));
         Assert.DoesNotContain("n1 (id", table.Text);
     }

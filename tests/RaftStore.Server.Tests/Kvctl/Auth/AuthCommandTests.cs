@@ -32,7 +32,7 @@ public sealed class AuthCommandTests : IDisposable
     public async Task Certificate_AfterLogin_TakesPrecedence()
     {
         Shell.Ran made = await RunAsync("tls", "client", _home, "web");
-        Assert.True(made.Code == 0, made.Error);
+        made.AssertOk();
         await RunAsync("login", "ada");
 
         Assert.Null(await ShownAsync("--cert", Path.Combine(_home, "web.crt"), "--key", Path.Combine(_home, "web.key")));

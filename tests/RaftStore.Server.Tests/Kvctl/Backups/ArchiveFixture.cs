@@ -100,9 +100,5 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
         return _store.OpenReader()!;
     }
 
-    private void Apply(ReadOnlySpan<byte> command)
-    {
-        _store.Apply(_store.Current.AppliedIndex + 1, _store.Current.ClusterTimeMs + 1000, command);
-        _store.Publish();
-    }
+    private void Apply(ReadOnlySpan<byte> command) => _store.ApplyNext(command, _store.Current.ClusterTimeMs + 1000);
 }

@@ -8,13 +8,13 @@ public sealed class BackupCommandTests : IDisposable
 {
     private const int HeaderBytes = 40, ChunkBytes = (64 << 10) + 16;
 
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvctl-test-");
+    private readonly TempDirectory _directory = new();
 
-    private string Target => Path.Combine(_directory.FullName, "target");
+    private string Target => _directory.PathOf("target");
 
-    private string Data => Path.Combine(_directory.FullName, "data");
+    private string Data => _directory.PathOf("data");
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Theory]
     [InlineData("", "restored revision 11 of cluster 00000000000000ab: 10 keys")]
@@ -31,7 +31,7 @@ public sealed class BackupCommandTests : IDisposable
 
         Shell.Ran ran = await RestoreAsync(options.Split(' ', StringSplitOptions.RemoveEmptyEntries));
 
-        Assert.True(ran.Code == 0, ran.Error);
+        ran.AssertOk();
         Assert.StartsWith(expected, ran.Text);
     }
 
@@ -337,7 +337,7 @@ public sealed class BackupCommandTests : IDisposable
 
     private static void Change(string path, Func<byte[], byte[]> change) => File.WriteAllBytes(path, change(File.ReadAllBytes(path)));
 
-    private static Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync(["backup", .. args], [], isTerminal: false, _ => null);
+    private static Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync(["backup", .. args]);
 
     private Task<Shell.Ran> RestoreAsync(params string[] options) => RunAsync(["restore", Target, "--data", Data, .. options]);
 
@@ -350,7 +350,7 @@ public sealed class BackupCommandTests : IDisposable
 
     private string KeyFile(string name, params char[] keys)
     {
-        string path = Path.Combine(_directory.FullName, name);
+        string path = _directory.PathOf(name);
         File.WriteAllLines(path, keys.Select(letter => new string(letter, 64)));
         return path;
     }

@@ -84,6 +84,6 @@ public sealed class BackupKeysTests : IDisposable
     private async Task<Shell.Ran> RestoreAsync(params string[] lines)
     {
         await File.WriteAllLinesAsync(KeyPath, lines);
-        return await Shell.RunAsync(["backup", "restore", Target, "--key-file", KeyPath, "--data", $"{_directory}/data"], [], isTerminal: false, _ => null);
+        return await Shell.RunAsync(["backup", "restore", Target, "--key-file", KeyPath, "--data", $"{_directory}/data"]);
     }
 }

@@ -19,7 +19,7 @@ public sealed class LostObjectTests : IDisposable
         (At(2.5), 2, 0), (At(4.5), 3, 0), (At(5.5), 3, 1), (At(10.5), 5, 1), (At(11.5), 5, 2), (At(14.5), 6, 2), (At(15.5), 6, 3),
     ];
 
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvctl-test-");
+    private readonly TempDirectory _directory = new();
     private readonly ArchiveFixture _source;
 
     public LostObjectTests()
@@ -46,7 +46,7 @@ public sealed class LostObjectTests : IDisposable
     public void Dispose()
     {
         _source.Dispose();
-        _directory.Delete(recursive: true);
+        _directory.Dispose();
     }
 
     [Fact]

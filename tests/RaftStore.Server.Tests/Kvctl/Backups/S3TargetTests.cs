@@ -11,7 +11,7 @@ namespace RaftStore.Kvctl.Tests.Backups;
 /// <summary>A bucket with a private CA and a web identity. <c>scripts/integration.sh Backups</c> does the same with real servers.</summary>
 public sealed class S3TargetTests : IDisposable
 {
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvctl-test-");
+    private readonly TempDirectory _directory = new();
     private readonly RaftStoreTestCertificates _ca = new();
     private readonly Dictionary<string, string?> _variables = new() { ["AWS_ROLE_ARN"] = "arn:aws:iam::123456789012:role/backups" };
 
@@ -21,14 +21,14 @@ public sealed class S3TargetTests : IDisposable
         File.WriteAllText(_variables["AWS_WEB_IDENTITY_TOKEN_FILE"] = TokenPath, FakeS3.Token + "\n");
     }
 
-    private string CaPath => Path.Combine(_directory.FullName, "ca.crt");
+    private string CaPath => _directory.PathOf("ca.crt");
 
-    private string TokenPath => Path.Combine(_directory.FullName, "token");
+    private string TokenPath => _directory.PathOf("token");
 
     public void Dispose()
     {
         _ca.Dispose();
-        _directory.Delete(recursive: true);
+        _directory.Dispose();
     }
 
     [Theory]
@@ -92,7 +92,7 @@ public sealed class S3TargetTests : IDisposable
     [InlineData("AWS_WEB_IDENTITY_TOKEN_FILE", "missing", "the token in AWS_WEB_IDENTITY_TOKEN_FILE: Could not find")]
     public Task Variable_Wrong_IsNamed(string name, string? file, string error) => RunAsync(s3 =>
     {
-        _variables[name] = file is null ? null : Path.Combine(_directory.FullName, file);
+        _variables[name] = file is null ? null : _directory.PathOf(file);
 
         Assert.Contains(error, Failure(() =>
         {
@@ -139,7 +139,7 @@ public sealed class S3TargetTests : IDisposable
     [InlineData("backups", "now", "needs an s3:// target")]
     public async Task List_VersionAtThatCannotWork_IsRefused(string target, string time, string error)
     {
-        Shell.Ran ran = await Shell.RunAsync(["backup", "list", target, "--s3-version-at", time], [], isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(["backup", "list", target, "--s3-version-at", time]);
 
         Assert.Contains(error, ran.Error);
         Assert.Equal(2, ran.Code);

@@ -15,13 +15,13 @@ public sealed class BenchCommandTests
     [InlineData(8)]
     public async Task Bench_Put_CountsEveryResponseAndWritesAKeyOnce(int clients)
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written)) { Cluster = Led };
+        using var server = new ScriptedServer(Reply.Json(200, Written)) { Cluster = Led };
 
         JsonElement json = await RunAsync(0, server, "put", "--clients", $"{clients}", "--value-size", "33");
 
-        JsonElement run = Assert.Single(json.GetProperty("runs").EnumerateArray());
+        JsonElement run = Assert.Single(json.Items("runs"));
         ScriptedRequest[] puts = [.. server.Requests.Where(request => request.Method == "PUT")];
-        Assert.InRange(run.GetProperty("operations").GetInt64(), 1, puts.Length);
+        Assert.InRange(run.Number("operations"), 1, puts.Length);
         Assert.Equal(puts.Length, puts.Select(request => request.Target).Distinct().Count());
         Assert.All(puts, request => Assert.Equal(33, request.Body.Length));
         Assert.Empty(run.GetProperty("errors").EnumerateObject());
@@ -74,7 +74,7 @@ public sealed class BenchCommandTests
 
         JsonElement json = await RunAsync(4, server, "put", "--clients", $"{clients}");
 
-        Assert.Equal(0, json.GetProperty("runs")[0].GetProperty("operations").GetInt64());
+        Assert.Equal(0, json.GetProperty("runs")[0].Number("operations"));
     }
 
     [Theory]
@@ -82,7 +82,7 @@ public sealed class BenchCommandTests
     [InlineData(8)]
     public Task Bench_NodeStops_UsesTheOther(int clients) => ShortRuns.RepeatAsync(async time =>
     {
-        using var stays = new ScriptedServer(_ => Reply.Json(200, Written)) { Cluster = Led };
+        using var stays = new ScriptedServer(Reply.Json(200, Written)) { Cluster = Led };
         ScriptedServer? goes = null;
         goes = new ScriptedServer((_, before) =>
         {
@@ -133,7 +133,7 @@ public sealed class BenchCommandTests
     [InlineData("get", "null", "GET", "/", 0)]
     public async Task Bench_Workload_SendsItsRequest(string workload, string target, string method, string path, int bodyBytes)
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written)) { Cluster = Led };
+        using var server = new ScriptedServer(Reply.Json(200, Written)) { Cluster = Led };
 
         await RunAsync(0, server, workload, "--target", target, "--clients", "1", "--keys", "1", "--skip-preload");
 
@@ -190,19 +190,18 @@ public sealed class BenchCommandTests
     {
         Shell.Ran ran = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], "bench", "put");
 
-        Assert.Equal((4, ""), (ran.Code, ran.Text));
+        ran.AssertExit(4, "");
         Assert.Contains("no endpoint accepts a connection", ran.Error);
     }
 
     [Fact]
     public async Task Bench_PreloadKeepsFailing_ExitsWith4()
     {
-        using var server = new ScriptedServer(_ => Reply.Empty(500)) { Cluster = Led };
+        using var server = new ScriptedServer(Reply.Empty(500)) { Cluster = Led };
 
         Shell.Ran ran = await Shell.RunAsync(server, "bench", "get", "--keys", "3", "--clients", "1", "--timeout", "10s");
 
-        Assert.Equal(4, ran.Code);
-        Assert.Contains("could not be written", ran.Error);
+        ran.AssertReports(4, "could not be written");
     }
 
     [Theory]
@@ -220,9 +219,9 @@ public sealed class BenchCommandTests
     [InlineData("put --threads 0")]
     public async Task Bench_InvalidOption_ExitsWith2(string line)
     {
-        Shell.Ran ran = await Shell.RunAsync(["bench", .. line.Split(' ')], [], isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(["bench", .. line.Split(' ')]);
 
-        Assert.Equal((2, ""), (ran.Code, ran.Text));
+        ran.AssertExit(2, "");
     }
 
     private static Task<JsonElement> RunAsync(int code, ScriptedServer server, params string[] args) => ShortRuns.BenchAsync(code, server.Endpoint, args);
@@ -230,7 +229,7 @@ public sealed class BenchCommandTests
     /// <summary>The table of a run in which a request succeeded, with the CPU time of this process.</summary>
     private static async Task<string> TableAsync(bool isTerminal)
     {
-        using var server = new ScriptedServer(_ => Reply.Empty(200)) { Cluster = Led };
+        using var server = new ScriptedServer(Reply.Empty(200)) { Cluster = Led };
         Shell.Ran ran = null!;
         await ShortRuns.RepeatAsync(async time =>
         {

@@ -17,7 +17,7 @@ public sealed class BenchEtcdTests
         JsonElement run = await RunAsync(0, etcd.Endpoint, etcd.Forget, "put", "--clients", $"{clients}", "--value-size", "33");
 
         Assert.Empty(run.GetProperty("errors").EnumerateObject());
-        Assert.InRange(run.GetProperty("operations").GetInt64(), 1, etcd.Calls.Count);
+        Assert.InRange(run.Number("operations"), 1, etcd.Calls.Count);
         Assert.Equal(etcd.Calls.Count, etcd.Calls.Select(call => call.Key).Distinct().Count());
         Assert.All(etcd.Calls, call => Assert.Equal(33, call.Value!.Length));
         Assert.Equal(connections, etcd.Connections);
@@ -106,5 +106,5 @@ public sealed class BenchEtcdTests
     private static Task<JsonElement> RunAsync(int code, Uri endpoint, params string[] args) => RunAsync(code, endpoint, reset: null, args);
 
     private static async Task<JsonElement> RunAsync(int code, Uri endpoint, Action? reset, params string[] args) =>
-        Assert.Single((await ShortRuns.BenchAsync(code, endpoint, [.. args, "--target", "etcd"], reset)).GetProperty("runs").EnumerateArray());
+        Assert.Single((await ShortRuns.BenchAsync(code, endpoint, [.. args, "--target", "etcd"], reset)).Items("runs"));
 }

@@ -20,7 +20,7 @@ public sealed class ChaosCommandTests : IDisposable
     {
         Shell.Ran ran = await RunAsync("partition", "1,2", "n3");
 
-        Assert.Equal((0, "n1, n2 | n3 are cut from each other\n", ""), (ran.Code, ran.Text, ran.Error));
+        ran.AssertExit(0, "n1, n2 | n3 are cut from each other\n", "");
         Assert.Equal("""{"to":["n3"],"from":["n3"],"drop":true,"delayMs":0}""", Asked(1));
         Assert.Equal("""{"to":["n3"],"from":["n3"],"drop":true,"delayMs":0}""", Asked(2));
         Assert.Equal("""{"to":["n1","n2"],"from":["n1","n2"],"drop":true,"delayMs":0}""", Asked(3));
@@ -50,7 +50,7 @@ public sealed class ChaosCommandTests : IDisposable
 
         Shell.Ran ran = await RunAsync("isolate", "n3");
 
-        Assert.Equal((0, "n3 is cut from all others\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "n3 is cut from all others\n");
         Assert.Equal("""{"to":["n3"],"from":["n3"],"drop":true,"delayMs":0}""", Asked(1));
     }
 
@@ -82,7 +82,7 @@ public sealed class ChaosCommandTests : IDisposable
 
         Shell.Ran ran = await RunAsync("stall", "n1", "1s");
 
-        Assert.Equal((4, ""), (ran.Code, ran.Text));
+        ran.AssertExit(4, "");
         Assert.Contains("kvctl: n1: ", ran.Error);
         Assert.Contains("nothing was changed", ran.Error);
         Assert.DoesNotContain("in force", ran.Error);
@@ -95,7 +95,7 @@ public sealed class ChaosCommandTests : IDisposable
 
         Shell.Ran ran = await RunAsync("delay", "100ms");
 
-        Assert.Equal((4, ""), (ran.Code, ran.Text));
+        ran.AssertExit(4, "");
         Assert.Contains("the other faults are in place", ran.Error);
         Assert.Contains("\"delayMs\":100", Asked(3));
     }
@@ -112,7 +112,7 @@ public sealed class ChaosCommandTests : IDisposable
     {
         Shell.Ran ran = await RunAsync(words);
 
-        Assert.Equal((2, ""), (ran.Code, ran.Text));
+        ran.AssertExit(2, "");
         Assert.Contains(said, ran.Error);
         Assert.All(_nodes, node => Assert.Empty(node.Requests));
     }
@@ -135,7 +135,7 @@ public sealed class ChaosCommandTests : IDisposable
 
         Shell.Ran ran = await Shell.RunAsync([alone.Endpoint], ["chaos", .. words, "--timeout", "5s"]);
 
-        Assert.Equal((2, ""), (ran.Code, ran.Text));
+        ran.AssertExit(2, "");
         Assert.Contains("x1 is the only node: " + said, ran.Error);
         Assert.DoesNotContain(alone.Requests, request => request.Method == "POST");
     }
@@ -154,8 +154,7 @@ public sealed class ChaosCommandTests : IDisposable
     {
         Shell.Ran ran = await RunAsync("status", "-o", "json");
 
-        Assert.Equal((0, """{"nodes":{"n1":"none","n2":"to n1 lost; from n3 40 ms late; log writes wait 9 ms; clock x 0.5","n3":"none"}}""" + "\n"),
-            (ran.Code, ran.Text));
+        ran.AssertExit(0, """{"nodes":{"n1":"none","n2":"to n1 lost; from n3 40 ms late; log writes wait 9 ms; clock x 0.5","n3":"none"}}""" + "\n");
     }
 
     [Theory]
@@ -170,7 +169,7 @@ public sealed class ChaosCommandTests : IDisposable
     {
         Shell.Ran ran = await RunAsync(words);
 
-        Assert.Equal((2, ""), (ran.Code, ran.Text));
+        ran.AssertExit(2, "");
         Assert.Contains(said, ran.Error);
         Assert.All([1, 2, 3], number => Assert.Equal("", Asked(number)));
     }

@@ -26,8 +26,7 @@ public sealed class CheckCommandTests : IDisposable
     {
         Shell.Ran ran = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], ["check", .. arguments.Split(' ')]);
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains(named, ran.Error);
+        ran.AssertReports(2, named);
     }
 
     [Fact]
@@ -68,8 +67,7 @@ public sealed class CheckCommandTests : IDisposable
         using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--chaos", "partition", "--report", _report);
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains("--enable-fault-injection", ran.Error);
+        ran.AssertReports(2, "--enable-fault-injection");
         Assert.Equal(0, store.Keys);
     }
 
@@ -92,7 +90,7 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--clients", "4", "--max-operations", "200", "--report", _report)
             .WaitAsync(TimeSpan.FromMinutes(5));
 
-        Assert.True(ran.Code == 0, ran.Error + ran.Text);
+        ran.AssertOk();
         Assert.Contains("with 200 operations", ran.Text);
     }
 
@@ -103,11 +101,11 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--max-operations", "300", "--clients", "4", "--rate", "200",
             "--seed", "3", "--report", _report, "-o", "json");
 
-        Assert.True(ran.Code == 0, ran.Error + ran.Text);
+        ran.AssertOk();
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(ran.Output);
-        Assert.Equal("linearizable", json.GetProperty("verdict").GetString());
+        Assert.Equal("linearizable", json.Text("verdict"));
         Assert.True(json.GetProperty("answered").GetInt32() > 50, ran.Text);
-        Assert.Equal("aa", json.GetProperty("stateHash").GetProperty("n1").GetString());
+        Assert.Equal("aa", json.GetProperty("stateHash").Text("n1"));
         Assert.Contains("linearizable, and all nodes have the same state", await File.ReadAllTextAsync(_report));
         Assert.Contains("succeeded, ", ran.Error);
         Assert.Equal(0, store.Keys);
@@ -132,8 +130,8 @@ public sealed class CheckCommandTests : IDisposable
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(ran.Output);
-        Assert.Equal("states-unknown", json.GetProperty("verdict").GetString());
-        Assert.Contains(json.GetProperty("troubles").EnumerateArray(), problem => problem.GetString()!.StartsWith("n2 is left out"));
+        Assert.Equal("states-unknown", json.Text("verdict"));
+        Assert.Contains(json.Items("troubles"), problem => problem.GetString()!.StartsWith("n2 is left out"));
         string page = await File.ReadAllTextAsync(_report);
         Assert.Contains("n2 is left out", page);
         Assert.DoesNotContain("have the same state", page);
@@ -145,7 +143,7 @@ public sealed class CheckCommandTests : IDisposable
         using FaultyStore store = new(_ => false, """{"id":"2","name":"n2","role":"learner"}""");
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--report", _report]);
 
-        Assert.True(ran.Code == 0, ran.Error + ran.Text);
+        ran.AssertOk();
         Assert.StartsWith("linearizable, and all voters have the same state", ran.Text);
         Assert.Contains("n2, a learner, is left out", ran.Text);
         Assert.Contains("n2, a learner, is left out", await File.ReadAllTextAsync(_report));
@@ -162,7 +160,7 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--report", _report, "-o", "json"]);
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
-        Assert.Equal("bb", JsonSerializer.Deserialize<JsonElement>(ran.Output).GetProperty("stateHash").GetProperty("n2").GetString());
+        Assert.Equal("bb", JsonSerializer.Deserialize<JsonElement>(ran.Output).GetProperty("stateHash").Text("n2"));
     }
 
     [Fact]
@@ -175,8 +173,7 @@ public sealed class CheckCommandTests : IDisposable
                 """));
         Shell.Ran ran = await Shell.RunAsync([server.Endpoint], "check", "--report", _report);
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains("not a safe argument for a script", ran.Error);
+        ran.AssertReports(2, "not a safe argument for a script");
     }
 
     [Fact]
@@ -190,7 +187,7 @@ public sealed class CheckCommandTests : IDisposable
         await interrupt.CancelAsync();
         Shell.Ran ran = await running;
 
-        Assert.True(ran.Code == 0, ran.Error + ran.Text);
+        ran.AssertOk();
         Assert.Contains("interrupted after", ran.Text);
         Assert.Contains("interrupted after", await File.ReadAllTextAsync(_report));
         Assert.Equal(0, store.Keys);
@@ -199,7 +196,7 @@ public sealed class CheckCommandTests : IDisposable
     [Fact]
     public async Task Check_InterruptedWhileWaitingForANode_StillReports()
     {
-        using ScriptedServer deaf = new(_ => Reply.Problem(503, "no-leader", "not-applied"));
+        using ScriptedServer deaf = new(Reply.Problem(503, "no-leader", "not-applied"));
         using FaultyStore store = new(_ => false, $$"""{"id":"2","name":"n2","role":"voter","client":"{{deaf.Endpoint.GetLeftPart(UriPartial.Authority)}}"}""");
         Shell.Ran ran = await Shell.RunUntilAsync([store.Endpoint], "waiting for n2", ["check", .. ShortRun, "--report", _report]);
 
@@ -221,8 +218,7 @@ public sealed class CheckCommandTests : IDisposable
             script, "--report", _report);
         File.Delete(script);
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains("there is no cluster here (kill)", ran.Error);
+        ran.AssertReports(2, "there is no cluster here (kill)");
         Assert.Equal(0, store.Keys);
     }
 
@@ -232,7 +228,7 @@ public sealed class CheckCommandTests : IDisposable
         using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--keep-keys", "--report", _report]);
 
-        Assert.True(ran.Code == 0, ran.Error + ran.Text);
+        ran.AssertOk();
         Assert.True(store.Keys > 0);
     }
 

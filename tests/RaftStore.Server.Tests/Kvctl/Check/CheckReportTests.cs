@@ -114,8 +114,8 @@ public sealed class CheckReportTests
     {
         Operation stale = Put("x", 6) with { Kind = OperationKind.Get, Value = "a", InvokedAt = 6 * Second, Changed = false };
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(CheckReport.ToJson(Summary([Put("a", 1), Put("b", 3), stale], 10)));
-        Assert.Equal("not-linearizable", json.GetProperty("verdict").GetString());
-        Assert.Contains("found 'a'", json.GetProperty("violations")[0].GetProperty("text").GetString());
+        Assert.Equal("not-linearizable", json.Text("verdict"));
+        Assert.Contains("found 'a'", json.GetProperty("violations")[0].Text("text"));
         Assert.Equal(3, json.GetProperty("operations").GetInt32());
     }
 

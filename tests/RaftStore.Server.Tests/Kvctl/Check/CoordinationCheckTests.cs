@@ -35,8 +35,8 @@ public sealed class CoordinationCheckTests : IDisposable
     {
         JsonElement json = JsonElement.Parse((await RunAsync("-o", "json")).Text);
 
-        Assert.Equal("coordination-wrong", json.GetProperty("verdict").GetString());
-        Assert.Equal(Violations, json.GetProperty("violations").EnumerateArray().Select(one => one.GetProperty("text").GetString()!.Split(':')[0]).Distinct());
+        Assert.Equal("coordination-wrong", json.Text("verdict"));
+        Assert.Equal(Violations, json.Items("violations").Select(one => one.Text("text")!.Split(':')[0]).Distinct());
         Assert.Equal(1, json.GetProperty("coordination").GetProperty("lockGrants").GetInt32());
     }
 

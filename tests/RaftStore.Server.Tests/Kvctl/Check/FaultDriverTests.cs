@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text;
 using RaftStore.Client;
 using RaftStore.Kvctl.Check;
 using RaftStore.Kvctl.Tests.Fakes;
@@ -49,12 +50,12 @@ public sealed class FaultDriverTests : IDisposable
     {
         using CancellationTokenSource stop = new();
         using ScriptedServer node = new(request => request.Method == "POST" ? StopAnd(stop, Reply.Json(200, NoFaults)) : Reply.Json(200, NoFaults));
-        using ScriptedServer second = new(_ => Reply.Json(200, NoFaults));
-        using ScriptedServer third = new(_ => Reply.Json(200, NoFaults));
+        using ScriptedServer second = new(Reply.Json(200, NoFaults));
+        using ScriptedServer third = new(Reply.Json(200, NoFaults));
         using FaultDriver driver = await RunAsync(FaultKind.Zone, [node.Endpoint, second.Endpoint, third.Endpoint], stop);
 
         Assert.Equal("z0 (n1, n3)", Assert.Single(driver.Spans).What);
-        Assert.Contains("\"to\":[\"n2\"]", System.Text.Encoding.UTF8.GetString(third.Requests[0].Body));
+        Assert.Contains("\"to\":[\"n2\"]", Encoding.UTF8.GetString(third.Requests[0].Body));
     }
 
     [Fact]

@@ -9,7 +9,7 @@ public sealed class FinalStateCheckTests
     [Fact]
     public async Task Run_SilentNode_EndsInTime()
     {
-        using ScriptedServer silent = new(_ => Reply.Silence);
+        using ScriptedServer silent = new(Reply.Silence);
         var clock = Stopwatch.StartNew();
         var error = new StringWriter();
         CheckRunOptions options = Options();
@@ -30,8 +30,8 @@ public sealed class FinalStateCheckTests
     [Fact]
     public Task Run_RefusingNode_DoesNotDelayOthers() => ShortRuns.RepeatAsync(async time =>
     {
-        using ScriptedServer refusing = new(_ => Reply.Problem(503, "no-leader", "not-applied"));
-        using ScriptedServer well = new(_ => Reply.Json(404, "{}", "RaftStore-Revision: 0"));
+        using ScriptedServer refusing = new(Reply.Problem(503, "no-leader", "not-applied"));
+        using ScriptedServer well = new(Reply.Json(404, "{}", "RaftStore-Revision: 0"));
         var clock = Stopwatch.StartNew();
         var error = new StringWriter();
         CheckRunOptions options = Options();

@@ -22,7 +22,7 @@ public sealed class ContextCommandTests : IDisposable
         Shell.Ran got = await RunAsync("get", "k");
 
         Assert.Equal((0, $"kvctl: saved prod: cluster {Id}"), (added.Code, added.Error.TrimEnd()));
-        Assert.Equal((0, "v"), (got.Code, got.Text));
+        got.AssertExit(0, "v");
         Assert.Equal(Id, server.Requests[^1].Headers["RaftStore-Cluster"]);
     }
 
@@ -40,7 +40,7 @@ public sealed class ContextCommandTests : IDisposable
         Shell.Ran list = await RunAsync("context", "list", "-o", "json");
 
         Assert.Equal((4, 0, 0), (before.Code, once.Code, after.Code));
-        Assert.Equal("test", JsonDocument.Parse(list.Text).RootElement.GetProperty("current").GetString());
+        Assert.Equal("test", JsonElement.Parse(list.Text).Text("current"));
     }
 
     [Fact]
@@ -108,8 +108,7 @@ public sealed class ContextCommandTests : IDisposable
 
         Shell.Ran ran = await RunAsync("get", "k");
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains($"correct or remove {File}", ran.Error);
+        ran.AssertReports(2, $"correct or remove {File}");
     }
 
     // Defect: it said "Could not find file '/proc/nope'".
@@ -119,8 +118,7 @@ public sealed class ContextCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync(["context", "add", "prod", "--endpoints", "127.0.0.1:1"], [], isTerminal: false,
             name => name == "XDG_CONFIG_HOME" ? "/proc/nope" : null);
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains("there is no directory /proc/nope/kvctl; set XDG_CONFIG_HOME", ran.Error);
+        ran.AssertReports(2, "there is no directory /proc/nope/kvctl; set XDG_CONFIG_HOME");
     }
 
     private static ScriptedServer Cluster() => new(request => request.Target == "/v1/status"

@@ -100,7 +100,7 @@ public sealed class DoctorCommandTests : IDisposable
 
         Shell.Ran ran = await _cluster.RunAsync("doctor", "--strict");
 
-        Assert.True(ran.Code == 0, ran.Text);
+        ran.AssertOk();
         Assert.NotEmpty(checklist);
         Assert.Equal(checklist,
             ran.Text.Split('\n').Where(line => line.StartsWith("ok ")).Select(line => line[2..].TrimStart().Split(' ')[0]));
@@ -201,9 +201,9 @@ public sealed class DoctorCommandTests : IDisposable
     /// <summary>The findings that are not ok. Each must say what to do.</summary>
     private static string[] ProblemsIn(Shell.Ran ran)
     {
-        JsonElement[] found = [.. JsonSerializer.Deserialize<JsonElement>(ran.Text).GetProperty("findings").EnumerateArray()
-            .Where(finding => finding.GetProperty("severity").GetString() != "ok")];
-        Assert.All(found, finding => Assert.NotEmpty(finding.GetProperty("advice").GetString()!));
+        JsonElement[] found = [.. JsonSerializer.Deserialize<JsonElement>(ran.Text).Items("findings")
+            .Where(finding => finding.Text("severity") != "ok")];
+        Assert.All(found, finding => Assert.NotEmpty(finding.Text("advice")!));
         return [.. found.Select(finding => $"{finding.GetProperty("severity")} {finding.GetProperty("check")}: {finding.GetProperty("message")}")];
     }
 

@@ -9,6 +9,21 @@ internal static class Shell
     public sealed record Ran(int Code, byte[] Output, string Error)
     {
         public string Text => Encoding.UTF8.GetString(Output);
+
+        public void AssertOk() => Assert.True(Code == 0, Error + Text);
+
+        /// <summary>Checks the exit code and all of standard output.</summary>
+        public void AssertExit(int code, string text) => Assert.Equal((code, text), (Code, Text));
+
+        /// <summary>Checks the exit code and all of both outputs.</summary>
+        public void AssertExit(int code, string text, string error) => Assert.Equal((code, text, error), (Code, Text, Error));
+
+        /// <summary>Checks the exit code, and that standard error contains a phrase.</summary>
+        public void AssertReports(int code, string phrase)
+        {
+            Assert.Equal(code, Code);
+            Assert.Contains(phrase, Error);
+        }
     }
 
     public static Task<Ran> RunAsync(ScriptedServer server, params string[] args) =>
@@ -28,8 +43,9 @@ internal static class Shell
             new InterruptingWriter(said, interrupt), interrupt.Token);
     }
 
-    public static Task<Ran> RunAsync(string[] args, byte[] input, bool isTerminal, Func<string, string?> environment, CancellationToken interrupt = default) =>
-        RunAsync(args, input, isTerminal, environment, new StringWriter(), interrupt);
+    public static Task<Ran> RunAsync(
+        string[] args, byte[]? input = null, bool isTerminal = false, Func<string, string?>? environment = null, CancellationToken interrupt = default)
+        => RunAsync(args, input ?? [], isTerminal, environment ?? (_ => null), new StringWriter(), interrupt);
 
     private static async Task<Ran> RunAsync(string[] args, byte[] input, bool isTerminal, Func<string, string?> environment, StringWriter error,
         CancellationToken interrupt)

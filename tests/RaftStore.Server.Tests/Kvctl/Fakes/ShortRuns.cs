@@ -33,7 +33,7 @@ internal static class ShortRuns
             ran = await Shell.RunAsync([endpoint], ["bench", .. args, "--duration", Text(time), "--warmup", "10ms", "-o", "json"]);
             Assert.True(ran.Output.Length > 0, $"exit code {ran.Code}: {ran.Error}");
             JsonElement run = JsonElement.Parse(ran.Text).GetProperty("runs")[0];
-            return run.GetProperty("operations").GetInt64() + run.GetProperty("errors").EnumerateObject().Sum(error => error.Value.GetInt64()) >= MinResponses;
+            return run.Number("operations") + run.GetProperty("errors").EnumerateObject().Sum(error => error.Value.GetInt64()) >= MinResponses;
         });
         Assert.True(code == ran.Code, $"exit code {ran.Code}: {ran.Error}");
         return JsonElement.Parse(ran.Text);

@@ -50,7 +50,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
 
         Assert.Equal((2, true), (compacted.Code, compacted.Error.Contains("add --from-backup")));
         Assert.Equal((keys + 2, 1), (JsonNode.Parse(dryRun.Text)!["changes"]!.AsArray().Count, declined.Code));
-        Assert.True(ran.Code == 0, ran.Error);
+        ran.AssertOk();
         Assert.EndsWith($"""
             left alone because of a lease: 1 key
                 app/lock
@@ -248,7 +248,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
     private async Task KvctlAsync(params string[] arguments)
     {
         Shell.Ran ran = await Shell.RunAsync([_cluster!.Nodes[0].Endpoint], arguments);
-        Assert.True(ran.Code == 0, ran.Error);
+        ran.AssertOk();
     }
 
     /// <param name="answer">Runs when the command asks; null if it must not ask.</param>

@@ -18,7 +18,7 @@ public sealed class DiffCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "diff", "--from", "4", option);
 
-        Assert.Equal((0, expected), (ran.Code, ran.Text));
+        ran.AssertExit(0, expected);
         Assert.Equal("/v1/diff?from=4&to=9&limit=1000" + (option == "--to=9" ? "" : "&keys_only=true"), server.Requests[^1].Target);
     }
 

@@ -53,7 +53,7 @@ public sealed class LogCommandTests
     [Fact]
     public async Task Log_SinceIsCompacted_SaysHowToSeeWhatIsLeft()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(410, "compacted", null));
+        using var server = new ScriptedServer(Reply.Problem(410, "compacted", null));
 
         Shell.Ran ran = await Shell.RunAsync(server, "log", "--since", "1h");
 

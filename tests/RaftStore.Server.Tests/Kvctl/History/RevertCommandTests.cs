@@ -41,8 +41,7 @@ public sealed class RevertCommandTests
 
         Shell.Ran ran = await RunAsync(server, answer);
 
-        Assert.Equal(code, ran.Code);
-        Assert.Contains(said, ran.Error);
+        ran.AssertReports(code, said);
         Assert.DoesNotContain(server.Requests, request => request.Method == "POST");
     }
 
@@ -77,7 +76,7 @@ public sealed class RevertCommandTests
 
         Shell.Ran ran = await RunAsync(server, "");
 
-        Assert.Equal((0, "nothing to revert from revision 9 to 4; kvctl log shows when the prefix changed\n", ""), (ran.Code, ran.Text, ran.Error));
+        ran.AssertExit(0, "nothing to revert from revision 9 to 4; kvctl log shows when the prefix changed\n", "");
     }
 
     [Fact]
@@ -98,8 +97,7 @@ public sealed class RevertCommandTests
 
         Shell.Ran ran = await RunAsync(server, "", "--yes");
 
-        Assert.Equal(code, ran.Code);
-        Assert.Contains(said, ran.Error);
+        ran.AssertReports(code, said);
     }
 
     [Fact]
@@ -114,7 +112,7 @@ public sealed class RevertCommandTests
     }
 
     private static Task<Shell.Ran> RunAsync(ScriptedServer server, string answer, params string[] options) => Shell.RunAsync(
-        ["revert", "p/", "--to", "4", "--timeout", "80s", "--endpoints", server.Endpoint.ToString(), .. options], Bytes(answer), isTerminal: false, _ => null);
+        ["revert", "p/", "--to", "4", "--timeout", "80s", "--endpoints", server.Endpoint.ToString(), .. options], Bytes(answer));
 
     /// <param name="revert">Responds to the write, given the number of earlier requests.</param>
     private static ScriptedServer Serve(Func<int, Reply> revert) => new((request, before) => request.Method == "POST" ? revert(before)

@@ -31,7 +31,7 @@ public sealed class UndoTests
         Assert.Equal("other\tkept\n", await RunAsync("list"));
 
         await Shell.RunAsync(["import", "-", "--timeout", "80s", "--endpoints", $"{cluster.Nodes[0].Endpoint}"],
-            Encoding.UTF8.GetBytes(await RunAsync("export app/ --revision 2")), isTerminal: false, _ => null);
+            Encoding.UTF8.GetBytes(await RunAsync("export app/ --revision 2")));
 
         Assert.Equal(13, await client.CountAsync(KeyRange.All));
 

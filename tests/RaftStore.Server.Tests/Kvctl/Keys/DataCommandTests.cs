@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using RaftStore.Kvctl.Tests.Fakes;
@@ -12,17 +13,17 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Get_NotOnATerminal_PrintsTheBytesAndNothingElse()
     {
-        using var server = new ScriptedServer(_ => Reply.Value("a\u001bb\n", 5));
+        using var server = new ScriptedServer(Reply.Value("a\u001bb\n", 5));
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k");
 
-        Assert.Equal((0, "a\u001bb\n", ""), (ran.Code, ran.Text, ran.Error));
+        ran.AssertExit(0, "a\u001bb\n", "");
     }
 
     [Fact]
     public async Task Get_OnATerminal_EscapesAndEndsTheLine()
     {
-        using var server = new ScriptedServer(_ => Reply.Value("red \u001b[31m\tx\ny\u007f\u202e", 5));
+        using var server = new ScriptedServer(Reply.Value("red \u001b[31m\tx\ny\u007f\u202e", 5));
 
         Shell.Ran ran = await Shell.RunAsync(["get", "k", "--endpoints", server.Endpoint.ToString()], [], isTerminal: true, _ => null);
 
@@ -32,7 +33,7 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Get_Json_IsTheItem()
     {
-        using var server = new ScriptedServer(_ => Reply.Value("grüße", 5, "RaftStore-Node: n2", "RaftStore-Staleness-Ms: 40"));
+        using var server = new ScriptedServer(Reply.Value("grüße", 5, "RaftStore-Node: n2", "RaftStore-Staleness-Ms: 40"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k/ü", "-o", "json", "--consistency", "stale", "--min-revision", "7", "--max-staleness", "2s");
 
@@ -46,7 +47,7 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Get_Meta_PrintsRevisionsInsteadOfTheValue()
     {
-        using var server = new ScriptedServer(_ => Reply.Value("secret", 5));
+        using var server = new ScriptedServer(Reply.Value("secret", 5));
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--meta");
 
@@ -58,7 +59,7 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Get_MissingKey_ExitsWith1AndNamesIt()
     {
-        using var server = new ScriptedServer(_ => Reply.NotFound());
+        using var server = new ScriptedServer(Reply.NotFound());
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "no\u0007where");
 
@@ -68,11 +69,11 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Put_Argument_IsWritten()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Written));
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", "greeting", "hello");
 
-        Assert.Equal((0, "revision 7, version 3\n", ""), (ran.Code, ran.Text, ran.Error));
+        ran.AssertExit(0, "revision 7, version 3\n", "");
         Assert.Equal(("PUT", "/v1/kv/greeting", "hello"), (server.Requests[0].Method, server.Requests[0].Target, server.Requests[0].BodyText));
     }
 
@@ -88,7 +89,7 @@ public sealed class DataCommandTests
     [InlineData("x=y:z")]
     public async Task Put_SpecialCharacters_AreWrittenUnchanged(string value)
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Written));
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", value);
 
@@ -98,7 +99,7 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Put_AfterDoubleDash_AcceptsAnyText()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Written));
 
         Shell.Ran ran = await Shell.RunAsync(["put", "--", "--key", "--help"], [], false, name => name == "KVCTL_ENDPOINTS"
             ? server.Endpoint.ToString() : null);
@@ -111,7 +112,7 @@ public sealed class DataCommandTests
     {
         byte[] bytes = new byte[200_000];
         new Random(3).NextBytes(bytes);
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Written));
 
         Shell.Ran ran = await Shell.RunAsync(["put", "k", "-", "--endpoints", server.Endpoint.ToString()], bytes, false, _ => null);
 
@@ -122,7 +123,7 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Put_InputAbove16MiB_IsRefusedBeforeSending()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Written));
 
         Shell.Ran ran = await Shell.RunAsync(["put", "k", "-", "--endpoints", server.Endpoint.ToString()], new byte[(16 * 1024 * 1024) + 1], false, _ => null);
 
@@ -151,11 +152,11 @@ public sealed class DataCommandTests
     [InlineData("--if-revision=12", "If-Match", "\"12\"")]
     public async Task Put_ConditionFails_ExitsWith3(string option, string header, string value)
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(412, "condition-failed", "not-applied", "ETag: \"20\""));
+        using var server = new ScriptedServer(Reply.Problem(412, "condition-failed", "not-applied", "ETag: \"20\""));
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", option);
 
-        Assert.Equal((3, ""), (ran.Code, ran.Text));
+        ran.AssertExit(3, "");
         Assert.Equal("kvctl: not applied: the condition does not hold (the key is at revision 20)", ran.Error.TrimEnd());
         Assert.Equal(value, server.Requests[0].Headers[header]);
     }
@@ -169,7 +170,7 @@ public sealed class DataCommandTests
         Shell.Ran there = await Shell.RunAsync(server, "del", "k");
         Shell.Ran gone = await Shell.RunAsync(server, "del", "k");
 
-        Assert.Equal((0, "deleted 1, revision 8\n"), (there.Code, there.Text));
+        there.AssertExit(0, "deleted 1, revision 8\n");
         Assert.Equal((1, "", "kvctl: there was nothing to delete"), (gone.Code, gone.Text, gone.Error.TrimEnd()));
     }
 
@@ -188,7 +189,7 @@ public sealed class DataCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/", "-o", "json");
 
-        Assert.Equal((0, """{"revision":11,"deleted":7005}""" + "\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, """{"revision":11,"deleted":7005}""" + "\n");
         Assert.Contains("deleted 7000 keys so far", ran.Error);
         Assert.Equal(
             ["/v1/kv?prefix=p/", "/v1/kv?prefix=p/&keys_only=true&limit=1000", "/v1/kv?start=p/1&end=p/2", "/v1/kv?prefix=p/&keys_only=true&limit=1000",
@@ -204,7 +205,7 @@ public sealed class DataCommandTests
         {
             if (request.Method == "GET")
             {
-                int limit = int.Parse(request.Target.Split("limit=")[1], System.Globalization.CultureInfo.InvariantCulture);
+                int limit = int.Parse(request.Target.Split("limit=")[1], CultureInfo.InvariantCulture);
                 string items = string.Join(',',
                     keys.Take(limit)
                     .Select(key => $$"""{"key":"{{Convert.ToBase64String(Encoding.UTF8.GetBytes(key))}}","createRevision":1,"modRevision":1,"version":1}"""));
@@ -223,7 +224,7 @@ public sealed class DataCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/", "-o", "json");
 
-        Assert.Equal((0, """{"revision":10,"deleted":3}""" + "\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, """{"revision":10,"deleted":3}""" + "\n");
         Assert.Empty(keys);
     }
 
@@ -241,8 +242,7 @@ public sealed class DataCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/");
 
-        Assert.Equal(5, ran.Code);
-        Assert.Contains("stopped after 7000 keys", ran.Error);
+        ran.AssertReports(5, "stopped after 7000 keys");
         Assert.Contains("outcome unknown", ran.Error);
     }
 
@@ -261,7 +261,7 @@ public sealed class DataCommandTests
         // Only a 503 is retried until the time is up; nothing else here may depend on a quick machine.
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", "--timeout", status == 503 ? "3s" : "60s");
 
-        Assert.Equal((code, ""), (ran.Code, ran.Text));
+        ran.AssertExit(code, "");
         Assert.Single(ran.Error.TrimEnd().Split('\n'));
         Assert.Equal($"kvctl: put: {said}D.", ran.Error.TrimEnd());
     }
@@ -269,7 +269,7 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Remove_RefusedWithAnApiFlag_NamesTheOptionOfKvctl()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(409, """{"detail":"Too few would answer; ?force=true insists.","outcome":"not-applied"}"""));
+        using var server = new ScriptedServer(Reply.Json(409, """{"detail":"Too few would answer; ?force=true insists.","outcome":"not-applied"}"""));
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "remove", "n2");
 
@@ -292,11 +292,11 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Compact_Twice_ExitsWith0()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(410, "compacted", "not-applied"));
+        using var server = new ScriptedServer(Reply.Problem(410, "compacted", "not-applied"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "compact", "5");
 
-        Assert.Equal((0, "the history before revision 5 was dropped already\n", ""), (ran.Code, ran.Text, ran.Error));
+        ran.AssertExit(0, "the history before revision 5 was dropped already\n", "");
     }
 
     [Fact]
@@ -313,7 +313,7 @@ public sealed class DataCommandTests
     {
         string path = Path.GetTempFileName();
         await File.WriteAllBytesAsync(path, [1, 0, 255]);
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Written));
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "--file", path);
         Shell.Ran mistaken = await Shell.RunAsync(server, "set", "k", "@" + path);
@@ -341,7 +341,7 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Put_ConnectionLost_ExitsWith5()
     {
-        using var server = new ScriptedServer(_ => Reply.Close);
+        using var server = new ScriptedServer(Reply.Close);
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v");
 
@@ -352,21 +352,21 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Put_JsonFailure_IsJsonOnTheStandardError()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(504, "timed-out", "unknown", "RaftStore-Leader: n2"));
+        using var server = new ScriptedServer(Reply.Problem(504, "timed-out", "unknown", "RaftStore-Leader: n2"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", "-o", "json");
 
-        JsonElement json = JsonDocument.Parse(ran.Error).RootElement;
+        JsonElement json = JsonElement.Parse(ran.Error);
         Assert.Equal(("unknown", 504, "urn:raftstore:error:timed-out", "n2"), (
-            json.GetProperty("outcome").GetString(), json.GetProperty("status").GetInt32(), json.GetProperty("type").GetString(),
-                json.GetProperty("leader").GetString()));
-        Assert.Equal((5, ""), (ran.Code, ran.Text));
+            json.Text("outcome"), json.GetProperty("status").GetInt32(), json.Text("type"),
+                json.Text("leader")));
+        ran.AssertExit(5, "");
     }
 
     [Fact]
     public async Task Get_ServersMessageWithControlCharacters_CannotReachTheTerminal()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(400, """{"title":"\u001b[2J","detail":"a\nb"}"""));
+        using var server = new ScriptedServer(Reply.Json(400, """{"title":"\u001b[2J","detail":"a\nb"}"""));
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k");
 
@@ -377,7 +377,7 @@ public sealed class DataCommandTests
     [Fact]
     public async Task Put_InvalidUtf8Key_IsRefused()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, Written));
+        using var server = new ScriptedServer(Reply.Json(200, Written));
 
         Shell.Ran ran = await Shell.RunAsync(server, "put", Encoding.UTF8.GetString([0x61, 0xFF]), "v");
 

@@ -29,7 +29,7 @@ public sealed class GetCommandTests
     [Fact]
     public async Task Get_OtherClusterThanNamed_NamesBoth()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(421, "wrong-cluster", null, "RaftStore-Cluster: 000000000000000b"));
+        using var server = new ScriptedServer(Reply.Problem(421, "wrong-cluster", null, "RaftStore-Cluster: 000000000000000b"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--cluster-id", "000000000000000a");
 

@@ -17,7 +17,7 @@ public sealed class HistoryCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "history", "k");
 
-        Assert.Equal((0, Three + Deleted + Two + "2\t2\tone\tunknown\tunknown\n", ""), (ran.Code, ran.Text, ran.Error));
+        ran.AssertExit(0, Three + Deleted + Two + "2\t2\tone\tunknown\tunknown\n", "");
         Assert.Equal(
             ["/v1/kv/k", "/v1/kv/k?revision=7", "/v1/changes?key=k&since=4&until=5", "/v1/kv/k?revision=4", "/v1/kv/k?revision=2", "/v1/kv/k?revision=1"],
             server.Requests.Select(request => request.Target.Split("&limit")[0]));
@@ -30,7 +30,7 @@ public sealed class HistoryCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "history", "k", "--consistency", "stale");
 
-        Assert.Equal((0, Three + Deleted + Two), (ran.Code, ran.Text));
+        ran.AssertExit(0, Three + Deleted + Two);
         Assert.Contains("compacted", ran.Error);
         Assert.Equal("/v1/kv/k?consistency=stale&revision=7", server.Requests[1].Target);
     }
@@ -62,13 +62,13 @@ public sealed class HistoryCommandTests
     [Fact]
     public async Task History_KeyNeverExisted_ExitsWith1()
     {
-        using var server = new ScriptedServer(_ => Reply.NotFound());
+        using var server = new ScriptedServer(Reply.NotFound());
 
         Shell.Ran text = await Shell.RunAsync(server, "history", "k");
         Shell.Ran json = await Shell.RunAsync(server, "history", "k", "-o", "json");
 
         Assert.Equal((1, "", "kvctl: no such key: k"), (text.Code, text.Text, text.Error.TrimEnd()));
-        Assert.Equal((1, """{"versions":[],"compacted":false}""" + "\n"), (json.Code, json.Text));
+        json.AssertExit(1, """{"versions":[],"compacted":false}""" + "\n");
     }
 
     [Fact]
@@ -76,18 +76,18 @@ public sealed class HistoryCommandTests
     {
         Shell.Ran ran = await Shell.RunAsync([new Uri("http://127.0.0.1:1")], "history", "k", "--timeout", "300ms");
 
-        Assert.Equal((4, ""), (ran.Code, ran.Text));
+        ran.AssertExit(4, "");
     }
 
     [Fact]
     public async Task Compact_Done_SaysWhatCanBeRead()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":9,"compactedRevision":5}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"revision":9,"compactedRevision":5}"""));
 
         Shell.Ran text = await Shell.RunAsync(server, "compact", "5");
         Shell.Ran json = await Shell.RunAsync(server, "compact", "5", "-o", "json");
 
-        Assert.Equal((0, "revisions 5 to 9 can be read\n"), (text.Code, text.Text));
+        text.AssertExit(0, "revisions 5 to 9 can be read\n");
         Assert.Equal("""{"revision":9,"compactedRevision":5}""" + "\n", json.Text);
         Assert.Equal(("POST", "/v1/compact", """{"revision":5}"""), (server.Requests[0].Method, server.Requests[0].Target, server.Requests[0].BodyText));
         Assert.Equal("application/json", server.Requests[0].Headers["Content-Type"]);
@@ -102,7 +102,7 @@ public sealed class HistoryCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "compact", "5", "--timeout", "1s");
 
-        Assert.Equal((code, ""), (ran.Code, ran.Text));
+        ran.AssertExit(code, "");
         Assert.Contains(status == 504 ? "outcome unknown" : "not applied", ran.Error);
     }
 
@@ -158,7 +158,7 @@ public sealed class HistoryCommandTests
     [Fact]
     public async Task DelPrefix_OnATerminal_SaysHowToUndoIt()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":10,"deleted":7}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"revision":10,"deleted":7}"""));
 
         Shell.Ran ran = await Shell.RunAsync(
             ["del", "--prefix", "it's/", "--timeout", "80s", "--endpoints", server.Endpoint.ToString()], [], isTerminal: true, _ => null);
@@ -169,7 +169,7 @@ public sealed class HistoryCommandTests
     [Fact]
     public async Task Get_CompactedRevision_ExitsWith2NotAsMissing()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(410, "compacted", null));
+        using var server = new ScriptedServer(Reply.Problem(410, "compacted", null));
 
         Assert.Equal(2, (await Shell.RunAsync(server, "get", "k", "--revision", "4")).Code);
     }

@@ -19,7 +19,7 @@ public sealed class ListCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "list");
 
-        Assert.Equal((0, "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\nc\t\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\nc\t\n");
         Assert.Equal("/v1/kv", Assert.Single(server.Requests).Target);
     }
 
@@ -54,10 +54,10 @@ public sealed class ListCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "list", "-o", "json");
 
-        JsonElement json = JsonDocument.Parse(ran.Output).RootElement;
-        Assert.Equal((9, 3), (json.GetProperty("revision").GetInt64(), json.GetProperty("count").GetInt64()));
-        Assert.Equal(["utf8", "base64", "utf8"], json.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("encoding").GetString()));
-        Assert.Equal("/w==", json.GetProperty("items")[1].GetProperty("value").GetString());
+        JsonElement json = JsonElement.Parse(ran.Output);
+        Assert.Equal((9, 3), (json.Number("revision"), json.Number("count")));
+        Assert.Equal(["utf8", "base64", "utf8"], json.Items("items").Select(item => item.Text("encoding")));
+        Assert.Equal("/w==", json.GetProperty("items")[1].Text("value"));
     }
 
     [Theory]
@@ -77,7 +77,7 @@ public sealed class ListCommandTests
     [Fact]
     public async Task List_Count_PrintsTheTotal()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":9,"count":12345}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"revision":9,"count":12345}"""));
 
         Shell.Ran text = await Shell.RunAsync(server, "list", "users/", "--count");
         Shell.Ran json = await Shell.RunAsync(server, "list", "--count", "-o", "json");
@@ -106,7 +106,7 @@ public sealed class ListCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, line.Split(' '));
 
-        Assert.Equal((0, "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\nc\t\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "a\t1\\n2\\\\\nb\\t\\u{0}\t\\xff\nc\t\n");
         Assert.Equal(resumed, server.Requests[1].Target);
     }
 

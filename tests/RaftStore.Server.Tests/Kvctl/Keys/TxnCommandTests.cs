@@ -18,16 +18,16 @@ public sealed class TxnCommandTests
         using var server = new ScriptedServer(_ => Reply.Json(200, response));
 
         Shell.Ran ran = await Shell.RunAsync(
-            ["txn", "-", "--endpoints", server.Endpoint.ToString()], Encoding.UTF8.GetBytes(Transaction), isTerminal: false, _ => null);
+            ["txn", "-", "--endpoints", server.Endpoint.ToString()], Encoding.UTF8.GetBytes(Transaction));
 
-        Assert.Equal((code, response + "\n", ""), (ran.Code, ran.Text, ran.Error));
+        ran.AssertExit(code, response + "\n", "");
         Assert.Equal(("POST", "/v1/txn", Transaction), (server.Requests[^1].Method, server.Requests[^1].Target, server.Requests[^1].BodyText));
     }
 
     [Fact]
     public async Task Txn_File_IsSentAsItIs()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, SuccessResponse));
+        using var server = new ScriptedServer(Reply.Json(200, SuccessResponse));
         string path = Path.Combine(Directory.CreateTempSubdirectory("kvctl-txn-").FullName, "move.json");
         await File.WriteAllTextAsync(path, Transaction);
 
@@ -40,18 +40,17 @@ public sealed class TxnCommandTests
 
         Directory.Delete(Path.GetDirectoryName(path)!, recursive: true);
         Shell.Ran missing = await Shell.RunAsync(server, "txn", path);
-        Assert.Equal(2, missing.Code);
-        Assert.Contains($"FILE '{path}' cannot be read", missing.Error);
+        missing.AssertReports(2, $"FILE '{path}' cannot be read");
     }
 
     [Fact]
     public async Task Txn_Refused_PrintsTheServersReason()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(400, "invalid-request", "not-applied"));
+        using var server = new ScriptedServer(Reply.Problem(400, "invalid-request", "not-applied"));
 
-        Shell.Ran ran = await Shell.RunAsync(["txn", "-", "--endpoints", server.Endpoint.ToString()], "{}"u8.ToArray(), isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(["txn", "-", "--endpoints", server.Endpoint.ToString()], "{}"u8.ToArray());
 
-        Assert.Equal((2, ""), (ran.Code, ran.Text));
+        ran.AssertExit(2, "");
         Assert.NotEmpty(ran.Error);
     }
 }

@@ -33,7 +33,7 @@ public sealed class WatchCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "watch", "--prefix", "", "--from-revision", "5", "-o", format);
 
-        Assert.Equal((2, printed), (ran.Code, ran.Text));
+        ran.AssertExit(2, printed);
         Assert.Contains("watch from revision 9", ran.Error);
         Assert.Equal("/v1/watch?progress=3s&from_revision=5", server.Requests[^1].Target);
     }
@@ -44,9 +44,8 @@ public sealed class WatchCommandTests
     [InlineData("watch a --from-revision 0", "--from-revision")]
     public async Task Watch_WrongArguments_ExitsWith2AndSaysWhy(string line, string said)
     {
-        Shell.Ran ran = await Shell.RunAsync(line.Split(' '), [], isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(line.Split(' '));
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains(said, ran.Error);
+        ran.AssertReports(2, said);
     }
 }

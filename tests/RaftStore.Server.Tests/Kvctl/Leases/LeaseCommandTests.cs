@@ -13,12 +13,12 @@ public sealed class LeaseCommandTests
     [InlineData("lease revoke 5120", "DELETE /v1/leases/5120", "lease 5120 ended, 1 key deleted\n")]
     public async Task Lease_Command_SendsItsRequestAndPrintsTheResponse(string line, string request, string printed)
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200,
+        using var server = new ScriptedServer(Reply.Json(200,
             """{"id":"5120","ttl":"30s","remaining":"21500ms","keys":["YQ=="],"revision":7,"deleted":1}"""));
 
         Shell.Ran ran = await Shell.RunAsync(server, line.Split(' '));
 
-        Assert.Equal((0, printed), (ran.Code, ran.Text));
+        ran.AssertExit(0, printed);
         Assert.Equal(request, server.Requests.Select(one => $"{one.Method} {one.Target}").Single());
     }
 
@@ -30,8 +30,7 @@ public sealed class LeaseCommandTests
         foreach (string line in new[] { "lease keepalive 7", "lease get 7", "lease revoke 7" })
         {
             Shell.Ran ran = await Shell.RunAsync(server, line.Split(' '));
-            Assert.Equal(1, ran.Code);
-            Assert.Contains("there is no lease 7", ran.Error);
+            ran.AssertReports(1, "there is no lease 7");
         }
     }
 
@@ -40,7 +39,7 @@ public sealed class LeaseCommandTests
     [InlineData("put a 1 --lease 7", "/v1/kv/a?lease=7")]
     public async Task Put_WithLease_NamesIt(string line, string target)
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":2,"version":1}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"revision":2,"version":1}"""));
 
         Assert.Equal(0, (await Shell.RunAsync(server, line.Split(' '))).Code);
 
@@ -54,9 +53,8 @@ public sealed class LeaseCommandTests
     [InlineData("lease get 0", "id of a lease")]
     public async Task Lease_WrongArguments_ExitsWith2AndSaysWhy(string line, string said)
     {
-        Shell.Ran ran = await Shell.RunAsync(line.Split(' '), [], isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(line.Split(' '));
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains(said, ran.Error);
+        ran.AssertReports(2, said);
     }
 }

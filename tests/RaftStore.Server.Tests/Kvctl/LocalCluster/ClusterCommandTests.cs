@@ -28,7 +28,7 @@ public sealed class ClusterCommandTests : IDisposable
         Shell.Ran killed = await RunAsync("kill n1");
 
         Assert.Equal((1, "n1 is not running.\n"), (refused.Code, refused.Error));
-        Assert.Equal((0, "n1 was killed.\n"), (killed.Code, killed.Text));
+        killed.AssertExit(0, "n1 was killed.\n");
         Assert.False(File.Exists(pidFile));
     }
 
@@ -40,7 +40,7 @@ public sealed class ClusterCommandTests : IDisposable
         await Eventually.HoldsAsync("the process is paused", () => _cluster.Find(2) is { IsPaused: true });
         Shell.Ran down = await RunAsync("down");
 
-        Assert.Equal((0, "n2 is paused.\n"), (paused.Code, paused.Text));
+        paused.AssertExit(0, "n2 is paused.\n");
         Assert.Equal((0, ""), (down.Code, down.Error));
         Assert.Null(_cluster.Find(2));
     }
@@ -59,8 +59,7 @@ public sealed class ClusterCommandTests : IDisposable
         await File.WriteAllTextAsync(_cluster.Log(3), "This node was removed from its cluster (the leader said so).\n");
         Shell.Ran ran = await RunAsync("start 3");
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains("kvctl cluster add' adds another node", ran.Error);
+        ran.AssertReports(2, "kvctl cluster add' adds another node");
     }
 
     [Fact]

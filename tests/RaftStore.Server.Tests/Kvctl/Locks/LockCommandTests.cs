@@ -28,8 +28,7 @@ public sealed class LockCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "lock", "job", "--wait", "0s");
 
-        Assert.Equal(1, ran.Code);
-        Assert.Contains("another client", ran.Error);
+        ran.AssertReports(1, "another client");
     }
 
     [Fact]
@@ -40,8 +39,7 @@ public sealed class LockCommandTests
 
         Shell.Ran ran = await RunAsync(server, "lock", "job", "--", "/no/such/program");
 
-        Assert.Equal(127, ran.Code);
-        Assert.Contains("/no/such/program", ran.Error);
+        ran.AssertReports(127, "/no/such/program");
         Assert.Equal("DELETE", server.Requests[^1].Method);
     }
 
@@ -60,5 +58,5 @@ public sealed class LockCommandTests
     }
 
     private static Task<Shell.Ran> RunAsync(ScriptedServer server, params string[] args) =>
-        Shell.RunAsync(["--endpoints", server.Endpoint.ToString(), .. args], [], isTerminal: false, _ => null);
+        Shell.RunAsync(["--endpoints", server.Endpoint.ToString(), .. args]);
 }

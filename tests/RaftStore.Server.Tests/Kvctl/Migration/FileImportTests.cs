@@ -32,7 +32,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     {
         Shell.Ran ran = await store.ImportAsync(AppSettings, "json", "--prefix", _prefix);
 
-        Assert.True(ran.Code == 0, ran.Error);
+        ran.AssertOk();
         Assert.Contains("skipping 2 settings with null or {}", ran.Error);
         RaftStoreClientOptions options = RaftStoreClientOptions.Parse(store.Cluster.ConnectionString);
         options.Timeout = Eventually.Deadline;
@@ -95,7 +95,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
 
         Shell.Ran ran = await store.RunAsync("export", _prefix, "--format", "json");
 
-        Assert.Equal((2, ""), (ran.Code, ran.Text));
+        ran.AssertExit(2, "");
         Assert.Contains(_prefix + message, ran.Error);
         Assert.Contains("Use --format ndjson", ran.Error);
     }
@@ -111,7 +111,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Shell.Ran ran = await store.ImportAsync(Document, "json", "--prefix", _prefix + "web", "--prune");
         Shell.Ran again = await store.ImportAsync(Document, "json", "--prefix", _prefix + "web", "--prune");
 
-        Assert.Equal((0, $"imported 2 keys, deleted 1, 1 unchanged, revision {before + 1}\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, $"imported 2 keys, deleted 1, 1 unchanged, revision {before + 1}\n");
         Assert.Contains($"'{_prefix}web/leased' has a lease, so it is not pruned", ran.Error);
         Assert.Equal(["web/changed=2", "web/leased=1", "web/new=3", "web/same=1", "webhook=1"], await store.ListAsync(_prefix));
         Assert.Equal(("imported 0 keys, 3 unchanged\n", before + 1), (again.Text, await store.RevisionAsync()));
@@ -148,7 +148,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
 
         Shell.Ran ran = await store.ImportAsync(document, "json", "--prefix", _prefix, "--prune", "-o", "json");
 
-        Assert.True(ran.Code == 0, ran.Error);
+        ran.AssertOk();
         Assert.Equal(isAtomic, JsonElement.Parse(ran.Text).GetProperty("atomic").GetBoolean());
         Assert.Equal(keys, (await store.ListAsync(_prefix)).Length);
         Assert.Equal(isAtomic, await store.RevisionAsync() == before + 1);

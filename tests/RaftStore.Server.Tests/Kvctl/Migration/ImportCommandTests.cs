@@ -15,18 +15,18 @@ public sealed class ImportCommandTests
     [Fact]
     public async Task Export_Items_AreLinesThatImportReads()
     {
-        using var source = new ScriptedServer(_ => Reply.Lines(
+        using var source = new ScriptedServer(Reply.Lines(
             """{"key":"YQ==","value":"MQo=","createRevision":2,"modRevision":2,"version":1}""",
             """{"key":"/w==","value":"AA==","createRevision":3,"modRevision":3,"version":1}"""));
         Shell.Ran exported = await Shell.RunAsync(source, "export", "");
-        Assert.Equal((0, Lines), (exported.Code, exported.Text));
+        exported.AssertExit(0, Lines);
 
         using var target = new ScriptedServer(
             request => AsUsedStore(request, """{"succeeded":true,"revision":3,"responses":[{"put":{"version":1}},{"put":{"version":1}}]}"""));
         Shell.Ran imported = await Shell.RunAsync(
-            ["import", "-", "--endpoints", target.Endpoint.ToString()], Encoding.UTF8.GetBytes(exported.Text), isTerminal: false, _ => null);
+            ["import", "-", "--endpoints", target.Endpoint.ToString()], Encoding.UTF8.GetBytes(exported.Text));
 
-        Assert.Equal((0, "imported 2 keys\n"), (imported.Code, imported.Text));
+        imported.AssertExit(0, "imported 2 keys\n");
         Assert.Equal(
             """{"compare":[],"success":[{"put":{"key":"YQ==","value":"MQo=","prev":false}},{"put":{"key":"/w==","value":"AA==","prev":false}}],"failure":[]}""",
             Assert.Single(target.Requests.Skip(1)).BodyText);
@@ -39,9 +39,9 @@ public sealed class ImportCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(["import", "-", "--endpoints", server.Endpoint.ToString()],
             """{"key":"a","value":"1","encoding":"utf8"}{"key":"a","value":"2","encoding":"utf8"}""".Replace("}{", "}\n{")
-            .Select(character => (byte)character).ToArray(), isTerminal: false, _ => null);
+            .Select(character => (byte)character).ToArray());
 
-        Assert.Equal((0, "imported 2 keys\n"), (ran.Code, ran.Text));
+        ran.AssertExit(0, "imported 2 keys\n");
         Assert.Contains("the revision is not raised (the store has keys already)", ran.Error);
         Assert.Equal(["1", "2"], server.Requests.Where(request => request.Method != "GET").Select(request => request.BodyText));
     }
@@ -49,22 +49,21 @@ public sealed class ImportCommandTests
     [Fact]
     public async Task Import_BadLine_ExitsWith2AndNamesIt()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":2,"version":1}"""));
+        using var server = new ScriptedServer(Reply.Json(200, """{"revision":2,"version":1}"""));
 
-        Shell.Ran ran = await Shell.RunAsync(["import", "-", "--endpoints", server.Endpoint.ToString()], "{}\n"u8.ToArray(), isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(["import", "-", "--endpoints", server.Endpoint.ToString()], "{}\n"u8.ToArray());
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains("line 1 of standard input", ran.Error);
+        ran.AssertReports(2, "line 1 of standard input");
         Assert.Empty(server.Requests);
     }
 
     [Fact]
     public async Task Completion_FirstLettersOfACommand_AreCompleted()
     {
-        Shell.Ran ran = await Shell.RunAsync(["[suggest]", "kvctl le"], [], isTerminal: false, _ => null);
+        Shell.Ran ran = await Shell.RunAsync(["[suggest]", "kvctl le"]);
 
         Assert.Contains("lease", ran.Text);
-        Assert.Contains("complete", (await Shell.RunAsync(["completion", "bash"], [], isTerminal: false, _ => null)).Text);
+        Assert.Contains("complete", (await Shell.RunAsync(["completion", "bash"])).Text);
     }
 
     /// <summary>An import first looks whether the store has keys.</summary>

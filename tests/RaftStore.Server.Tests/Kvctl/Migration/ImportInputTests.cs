@@ -52,7 +52,7 @@ public sealed class ImportInputTests
 
         Shell.Ran ran = await ImportAsync(server, """{"c":1}"""u8.ToArray(), "-", "--format", "json", "--prefix", "a/", "--prune");
 
-        Assert.Equal((3, ""), (ran.Code, ran.Text));
+        ran.AssertExit(3, "");
         Assert.Contains("""{"key":"YS9i","target":"lease","op":"=","value":"0"}""", server.Requests[^1].BodyText);
     }
 
@@ -64,8 +64,7 @@ public sealed class ImportInputTests
 
         Shell.Ran ran = await ImportAsync(server, Encoding.UTF8.GetBytes(Line + Line), "-");
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains("kvctl revert a/ --to 7", ran.Error);
+        ran.AssertReports(2, "kvctl revert a/ --to 7");
         Assert.Contains("stopped after 1 of 2 changes, for the following reason; correct it", ran.Error);
     }
 
@@ -95,7 +94,7 @@ public sealed class ImportInputTests
 
     private static async Task AssertRefusedAsync(string latin1, string[] args, string message)
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(400, "invalid-request", "not-applied"));
+        using var server = new ScriptedServer(Reply.Problem(400, "invalid-request", "not-applied"));
 
         Shell.Ran ran = await ImportAsync(server, Encoding.Latin1.GetBytes(latin1), args);
 
@@ -104,5 +103,5 @@ public sealed class ImportInputTests
     }
 
     private static Task<Shell.Ran> ImportAsync(ScriptedServer server, byte[] input, params string[] args) =>
-        Shell.RunAsync(["import", .. args, "--endpoints", server.Endpoint.ToString(), "--timeout", "80s"], input, isTerminal: false, _ => null);
+        Shell.RunAsync(["import", .. args, "--endpoints", server.Endpoint.ToString(), "--timeout", "80s"], input);
 }

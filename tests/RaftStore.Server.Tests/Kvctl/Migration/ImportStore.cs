@@ -33,5 +33,5 @@ public sealed class ImportStore : IAsyncLifetime
 
     internal Task<Shell.Ran> ImportAsync(string file, string format, params string[] args) => Shell.RunAsync(
         ["import", "-", "--format", format, .. args, "--endpoints", Cluster.ConnectionString, "--timeout", "80s"],
-        Encoding.UTF8.GetBytes(file), isTerminal: false, _ => null);
+        Encoding.UTF8.GetBytes(file));
 }

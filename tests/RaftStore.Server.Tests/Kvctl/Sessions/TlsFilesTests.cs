@@ -13,9 +13,9 @@ namespace RaftStore.Kvctl.Tests.Sessions;
 /// <summary>The PEM loader that kvctl shares with the client.</summary>
 public sealed class TlsFilesTests : IDisposable
 {
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-tls-");
+    private readonly TempDirectory _directory = new();
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Theory]
     [InlineData("root", "localhost", true)]
@@ -57,7 +57,7 @@ public sealed class TlsFilesTests : IDisposable
     [InlineData("--cert DIR/empty --key DIR/empty", "--cert 'DIR/empty' cannot be used: ")]
     public async Task File_Unusable_ExitsWith2AndNamesTheOption(string options, string message)
     {
-        await File.WriteAllTextAsync(Path.Combine(_directory.FullName, "empty"), "");
+        await File.WriteAllTextAsync(_directory.PathOf("empty"), "");
 
         Shell.Ran ran = await Shell.RunAsync([new Uri("https://localhost:1")], ["get", "k", .. options.Split(' ').Select(Expand)]);
 

@@ -21,13 +21,13 @@ namespace RaftStore.Kvctl.Tests.Snapshots;
 /// <summary>Files of <c>etcdctl snapshot save</c>. <c>Files/make.sh</c> made the samples, with the programs in their names.</summary>
 public sealed class EtcdSnapshotTests : IDisposable
 {
-    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvctl-test-");
+    private readonly TempDirectory _directory = new();
 
-    private string Saved => Path.Combine(_directory.FullName, "saved.db");
+    private string Saved => _directory.PathOf("saved.db");
 
-    private string Data => Path.Combine(_directory.FullName, "data");
+    private string Data => _directory.PathOf("data");
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     // The file of 3.5.30 has history. That of 3.4.23 is compacted at its last revision, of which it has no record, and has an inverted range.
     [Theory]
@@ -179,7 +179,7 @@ public sealed class EtcdSnapshotTests : IDisposable
     public async Task Restore_WithoutAuthenticationAndWithALargeValue_WarnsOfBoth()
     {
         using KvStore store = new();
-        Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("valueBytesMax")!, 2 << 20)]));
+        Apply(store, StoreWriting.Setting("valueBytesMax", 2 << 20));
         Apply(store, PutCommand.Encode("k"u8, new byte[2 << 20]));
         byte[] file = await SaveAsync(store);
 
@@ -234,15 +234,11 @@ public sealed class EtcdSnapshotTests : IDisposable
         return bytes.ToArray();
     }
 
-    private static void Apply(KvStore store, ReadOnlyMemory<byte> command)
-    {
-        store.Apply(store.Current.AppliedIndex + 1, clusterTimeMs: 0, command.Span);
-        store.Publish();
-    }
+    private static void Apply(KvStore store, ReadOnlyMemory<byte> command) => store.ApplyNext(command.Span, clusterTimeMs: 0);
 
     private static async Task<byte[]> SaveAsync(KvStore store)
     {
-        Raft.Membership.Configuration members = new([new Member(new NodeId(1), "n1", "127.0.0.1:7501", "")]);
+        Raft.Membership.Configuration members = new([new Member(N1, "n1", "127.0.0.1:7501", "")]);
         SnapshotMetadata metadata = new(new EntryId(store.Current.AppliedIndex, 1), 0, members, 0);
         using CapturedState captured = new(store.Current.OpenReader(), metadata, default);
         using MemoryStream file = new();
@@ -256,13 +252,13 @@ public sealed class EtcdSnapshotTests : IDisposable
     private static IEnumerable<string> Permissions(AuthRole role) => role.Permissions.Select(granted =>
         $"{Encoding.UTF8.GetString(granted.Keys.Start.Span)} {Encoding.UTF8.GetString(granted.Keys.End.GetValueOrDefault().Span)} {granted.Access}");
 
-    private static Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync(["snapshot", .. args], [], isTerminal: false, _ => null);
+    private static Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync(["snapshot", .. args]);
 
     private async Task<(Shell.Ran Ran, KvView View)> RestoreAsync(byte[] file, params string[] options)
     {
         await File.WriteAllBytesAsync(Saved, file);
         Shell.Ran ran = await RunAsync(["restore", Saved, "--data", Data, "--bump-revision", "0", .. options]);
-        Assert.True(ran.Code == 0, ran.Error);
+        ran.AssertOk();
         KvView view = BackupFile.Load(new PosixFileSystem(), Directory.GetFiles(Data, "*.snap", SearchOption.AllDirectories).Single()).Current;
         Directory.Delete(Data, recursive: true);
         return (ran, view);
@@ -273,7 +269,7 @@ public sealed class EtcdSnapshotTests : IDisposable
         await File.WriteAllBytesAsync(Saved, file);
         foreach (Shell.Ran ran in new[] { await RunAsync(["inspect", Saved, .. options]), await RunAsync(["restore", Saved, "--data", Data, .. options]) })
         {
-            Assert.Equal((6, ""), (ran.Code, ran.Text));
+            ran.AssertExit(6, "");
             Assert.Matches(@"offset \d+: ", ran.Error);
             Assert.Contains(reason, ran.Error);
         }

@@ -55,8 +55,7 @@ public sealed class SnapshotCommandTests : IDisposable
 
         Shell.Ran ran = await Shell.RunAsync([one.Endpoint, other.Endpoint], "snapshot", "save", File);
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains("000000000000000b", ran.Error);
+        ran.AssertReports(2, "000000000000000b");
         Assert.Empty(_directory.GetFiles());
 
         static ScriptedServer OfCluster(string id) => new(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3", $"RaftStore-Cluster: {id}"));
@@ -71,8 +70,7 @@ public sealed class SnapshotCommandTests : IDisposable
 
         Shell.Ran ran = await Shell.RunAsync(server, "snapshot", "save", File);
 
-        Assert.Equal(4, ran.Code);
-        Assert.Contains("kvctl: snapshot save: ", ran.Error);
+        ran.AssertReports(4, "kvctl: snapshot save: ");
         Assert.Contains("closed the connection after", ran.Error);
         Assert.Equal("the last backup", await System.IO.File.ReadAllTextAsync(Assert.Single(_directory.GetFiles()).FullName));
     }
@@ -88,8 +86,7 @@ public sealed class SnapshotCommandTests : IDisposable
 
             Shell.Ran ran = await Shell.RunAsync(server, "snapshot", "save", File);
 
-            Assert.Equal(6, ran.Code);
-            Assert.Contains("offset", ran.Error);
+            ran.AssertReports(6, "offset");
             Assert.Empty(_directory.GetFiles());
         }
     }
@@ -200,7 +197,7 @@ public sealed class SnapshotCommandTests : IDisposable
 
             Shell.Ran ran = await Offline("snapshot", "inspect", File);
 
-            Assert.Equal((6, ""), (ran.Code, ran.Text));
+            ran.AssertExit(6, "");
             Assert.Matches(@"offset \d+: ", ran.Error);
         }
     }
@@ -266,13 +263,12 @@ public sealed class SnapshotCommandTests : IDisposable
     {
         Shell.Ran ran = await Offline(line.Split(' '));
 
-        Assert.Equal(2, ran.Code);
-        Assert.Contains(named, ran.Error);
+        ran.AssertReports(2, named);
     }
 
     private string Data => Path.Combine(_directory.FullName, "data");
 
-    private static Task<Shell.Ran> Offline(params string[] args) => Shell.RunAsync(args, [], isTerminal: false, _ => null);
+    private static Task<Shell.Ran> Offline(params string[] args) => Shell.RunAsync(args);
 
     private static byte[] Snapshot()
     {
@@ -284,7 +280,7 @@ public sealed class SnapshotCommandTests : IDisposable
         }
 
         store.Publish();
-        Raft.Membership.Configuration members = new([new Member(new NodeId(1), "n1", "127.0.0.1:7501", "")]);
+        Raft.Membership.Configuration members = new([new Member(N1, "n1", "127.0.0.1:7501", "")]);
         using MemoryStream bytes = new();
         using SnapshotEncoder encoder = new(new ClusterId(0xAB), new SnapshotMetadata(new EntryId(7, 3), 60, members, 0), bytes.Write);
         store.Current.WriteSnapshot(encoder);

@@ -104,7 +104,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         request = request with { Permission = RequiredPermission.Auth };
         if (HttpMethods.IsDelete(context.Request.Method))
         {
-            return await RemoveAsync(context, request, rules => rules.FindUser(name), NoUser(name));
+            return await RemoveAsync(context, request, name, rules => rules.FindUser(name), NoUser(name));
         }
 
         (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
@@ -137,8 +137,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
             (PutRoleRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutRoleRequest>(context, request);
             AuthRole changed = null!;
             return invalid ?? AuthJson.Validate(body, name, out changed)
-                ?? await auth.ChangeAsync(
-                    request.Call, rules => new AuthChangeResult(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [changed] }, null))
+                ?? await auth.ChangeAsync(request.Call, rules => AuthChangeResult.Put(rules, changed))
                 ?? Write(context, new NameResponse(name));
         }
 
@@ -175,21 +174,13 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
     /// <summary>Handles <c>DELETE /v1/auth/tokens/{name}</c>.</summary>
     private async ValueTask<Problem?> DeleteTokenAsync(HttpContext context, ApiRequest request) => NameIn(request, out string name)
-        ?? await RemoveAsync(context, request, rules => rules.FindToken(name), new Problem(ProblemType.TokenNotFound, $"There is no token '{name}'."));
+        ?? await RemoveAsync(context, request, name, rules => rules.FindToken(name), new Problem(ProblemType.TokenNotFound, $"There is no token '{name}'."));
 
-    private async ValueTask<Problem?> RemoveAsync(HttpContext context, ApiRequest request, Func<AuthView, AuthRecord?> find, Problem missing)
+    private async ValueTask<Problem?> RemoveAsync(HttpContext context, ApiRequest request, string name, Func<AuthView, AuthRecord?> find, Problem missing)
     {
-        string name = "";
-        return await auth.ChangeAsync(request.Call, rules =>
-        {
-            if (find(rules) is not { } found)
-            {
-                return new AuthChangeResult(null, missing);
-            }
-
-            name = found.Name;
-            return new AuthChangeResult(new AuthChange(rules.Revision, rules.IsEnabled) { Removals = [found] }, null);
-        }) ?? Write(context, new NameResponse(name));
+        Problem? refused = await auth.ChangeAsync(
+            request.Call, rules => find(rules) is { } found ? AuthChangeResult.Remove(rules, found) : new AuthChangeResult(null, missing));
+        return refused ?? Write(context, new NameResponse(name));
     }
 
     private Problem? Write<T>(HttpContext context, T body)

@@ -1,5 +1,4 @@
 using System.Buffers.Text;
-using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Services.Accounts;
@@ -70,8 +69,8 @@ internal static class AuthJson
     {
         KeyRange keys = permission.Keys;
         string access = AccessNames[(int)permission.Access];
-        (string? start, string? start64) = Encode(keys.Start.Span);
-        (string? end, string? end64) = keys.End is { } last ? Encode(last.Span) : default;
+        (string? start, string? start64) = JsonBody.TextOrBase64(keys.Start.Span);
+        (string? end, string? end64) = keys.End is { } last ? JsonBody.TextOrBase64(last.Span) : default;
         return keys switch
         {
             _ when keys.IsSameAs(KeyRange.Only(keys.Start)) => new(Key: start, Key64: start64) { Access = access },
@@ -104,7 +103,4 @@ internal static class AuthJson
             return bytes;
         }
     }
-
-    private static (string? Text, string? Base64) Encode(ReadOnlySpan<byte> bytes) =>
-        Utf8.IsValid(bytes) ? (Encoding.UTF8.GetString(bytes), null) : (null, Base64Url.EncodeToString(bytes));
 }

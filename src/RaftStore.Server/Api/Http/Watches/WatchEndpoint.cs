@@ -92,39 +92,28 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
             return malformed;
         }
 
-        byte[]? start = Parameters.Start.Of(target);
-        byte[]? end = Parameters.End.Of(target);
-        if (end is not null && (start ?? []).AsSpan().SequenceCompareTo(end) >= 0)
+        KeyRange keys = KeyQuery.RangeOf(target);
+        if (keys.IsEmpty)
         {
-            return new Problem(ProblemType.InvalidParameter, "'start' must come before 'end': no key is in that range.");
+            return Parameter.Invalid("'start' must come before 'end': no key is in that range.");
         }
 
         progress = TimeSpan.FromMilliseconds(Parameters.Progress.Of(target) ?? ProgressMs);
         if (progress.TotalMilliseconds is < MinProgressMs or > MaxProgressMs)
         {
-            return new Problem(ProblemType.InvalidParameter, "'progress' must be from 100ms to 10m.");
+            return Parameter.Invalid("'progress' must be from 100ms to 10m.");
         }
 
         // A watch that resumes after revision R starts at revision R + 1.
         after = Parameters.FromRevision.Of(target) - 1;
         if (headers.TryGetValue(Parameters.LastEventId.Name, out StringValues last) && last.ToString() is { Length: > 0 } id)
         {
-            if (!long.TryParse(id, NumberStyles.None, CultureInfo.InvariantCulture, out long seen))
+            if (!Contracts.Digits.TryParse(id, out long seen))
             {
-                return new Problem(ProblemType.InvalidParameter, "Last-Event-ID must be the id of an event of a watch.");
+                return Parameter.Invalid("Last-Event-ID must be the id of an event of a watch.");
             }
 
             after = seen;
-        }
-
-        KeyRange keys = KeyQuery.RangeOf(target);
-        if (Parameters.Key.Of(target) is { } key)
-        {
-            keys = KeyRange.Only(key);
-        }
-        else if (start is null && end is null)
-        {
-            keys = KeyRange.Prefix(Parameters.Prefix.Of(target) ?? []);
         }
 
         query = new WatchQuery(keys)

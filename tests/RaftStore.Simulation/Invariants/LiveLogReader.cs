@@ -1,13 +1,11 @@
-using RaftStore.Storage.Files;
-
-namespace RaftStore.Storage.Wal;
+namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Repeatedly reads a log that another process writes. The reader syncs nothing, so the result may not be durable. A node must not vote or acknowledge
 /// entries based on what this reader returns. Each read makes the same checks as <see cref="WriteAheadLog.Read"/>, but keeps no batches. The reader skips data
 /// that is unchanged since an earlier read. Not thread-safe.</summary>
 /// <param name="directory">The directory of the log.</param>
 /// <param name="cluster">The cluster that the log must belong to.</param>
-public sealed class LiveLogReader(string directory, ClusterId cluster)
+internal sealed class LiveLogReader(string directory, ClusterId cluster)
 {
     private ScannedLog? _scanned;
     private EntryId _snapshot;
