@@ -36,7 +36,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         _runner.Restores.Superseded += _keeper.LoseAll;
         _history = new HistoryClient(_context, _runner);
         _closing = new Lazy<Task>(CloseAsync);
-        Leases = new LeaseClient(_runner, _keeper);
+        Leases = new LeaseClient(_runner, _keeper, _context.Options.Fence);
         Locks = new LockClient(_context, _runner, _keeper);
         Elections = new ElectionClient(this);
         Members = new MembersClient(_runner);

@@ -88,7 +88,7 @@ public sealed class RaftStoreClientOptions
     /// refuses HTTP/2. Over HTTP/1.1, at most 32 writes and 12 linearizable reads run at a time, and each watch and lock wait needs a connection.</summary>
     public bool UseHttp2 { get; set; } = true;
 
-    /// <summary>The default fence. Writes and transactions fail unless this lock is still held. An individual call can override the default fence.</summary>
+    /// <summary>The default fence. Calls that change keys or revoke a lease fail unless this lock is still held. A call's own fence overrides it.</summary>
     public Fence? Fence { get; set; }
 
     /// <summary>How long one call may take, retries included. The default of 10 s is twice the server's own request timeout. In a burst, calls queue

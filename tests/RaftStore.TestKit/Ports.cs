@@ -20,6 +20,14 @@ public static class Ports
     /// <summary>A port for one node.</summary>
     public static int Next() => NextWith([0]);
 
+    /// <summary>Starts a listener on loopback, on a port that the system chooses.</summary>
+    public static TcpListener Listen()
+    {
+        TcpListener listener = new(IPAddress.Loopback, 0);
+        listener.Start();
+        return listener;
+    }
+
     /// <summary>A base port; the five ports after it, and the five after it plus 100, are reserved too.</summary>
     public static int NextBase() => NextWith([0, 1, 2, 3, 4, 5, 101, 102, 103, 104, 105]);
 

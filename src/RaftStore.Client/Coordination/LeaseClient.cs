@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
 /// <inheritdoc cref="ILeaseClient"/>
-internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper) : ILeaseClient
+internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper, Fence? fence) : ILeaseClient
 {
     private const string LeasesTarget = "/v1/leases";
 
@@ -52,7 +52,7 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper) : IL
 
     public async Task<long?> RevokeAsync(long id, CancellationToken cancellationToken = default)
     {
-        ApiRequest request = ApiRequest.Write(HttpMethod.Delete, Target(id), "revoke") with { UsesSession = true };
+        ApiRequest request = ApiRequest.Write(HttpMethod.Delete, Target(id), "revoke") with { UsesSession = true, Fence = fence };
         ApiResponse response = await runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         return response.Code == RaftStoreErrorCode.LeaseNotFound ? null : response.Read(ApiJson.Default.DeleteResponse).Deleted;
     }

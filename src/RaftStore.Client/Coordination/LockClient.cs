@@ -67,7 +67,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     private static (long Lease, long Token) ReadClaim(ApiResponse response) => response.Problem.Type != ErrorTypes.LockHeld
         && response.Read(ApiJson.Default.LockInfo) is var claim ? (claim.Lease, claim.Token) : default;
 
-    /// <summary>True if the client should keep waiting for the lock after this error.</summary>
+    /// <summary>True if the client should ask for a claim again after this error. Once it has a claim, it outlasts every outage.</summary>
     private bool Outlasts(RaftStoreException error) =>
         error.IsTransient && (error.Code != RaftStoreErrorCode.Unreachable || context.Options.UnreachableRounds is null);
 
@@ -130,7 +130,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
                     return token;
                 }
             }
-            catch (RaftStoreException e) when (Outlasts(e))
+            catch (RaftStoreException e) when (e.IsTransient)
             {
                 ClientLog.BackgroundFailed(context.Log, request.Operation, e);
                 hasFailed = true;

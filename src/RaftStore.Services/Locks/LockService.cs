@@ -170,8 +170,9 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         if (!await TryLeaveAsync(cleanup, ticket, revokes))
         {
             _ = KeepLeavingAsync(cleanup, ticket, revokes);
-            return LockOutcome.Refused(waited.Problem ?? new Problem(ProblemType.Timeout,
-                "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock until your ttl expires."));
+            Problem problem = waited.Problem ?? new(ProblemType.Timeout,
+                "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock until your ttl expires.");
+            return LockOutcome.Refused(problem with { IsOutcomeUnknown = true });
         }
 
         return LockOutcome.Refused(waited.Problem ?? OutcomeMapper.LockHeld(View?.Locks.Holder(request.Name)?.Owner));

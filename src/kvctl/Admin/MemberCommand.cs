@@ -64,7 +64,7 @@ internal static class MemberCommand
         {
             string added = name.GetValue(session);
             MemberChangeResponse done = await session.Client.Members.AddAsync(added, peer.GetValue(session)!, client.GetValue(session),
-                !learner.GetValue(session), force.GetValue(session), session.Parsed.GetValue(zone), cancellationToken);
+                !learner.GetValue(session), force.GetValue(session), zone.GetValue(session), cancellationToken);
             PrintChange(session, done, $"{added} (id {done.Id}) was added");
             return ExitCode.Ok;
         });

@@ -106,8 +106,8 @@ internal static class QuotaCommand
 
         public byte[] Read(Session session)
         {
-            string text = session.Parsed.GetValue(Text)!;
-            return !session.Parsed.GetValue(IsBase64) ? session.PrefixBytes(text)
+            string text = Text.GetValue(session);
+            return !IsBase64.GetValue(session) ? session.PrefixBytes(text)
                 : Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text) : throw new UsageException($"'{text}' is not base64url");
         }
     }

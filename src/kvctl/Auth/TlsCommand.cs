@@ -51,16 +51,11 @@ internal static class TlsCommand
     {
         var directory = new TextArgument("DIRECTORY", "The directory of the certificates; created if missing.");
         var names = new Argument<string[]>("NAME") { Description = nameDescription, Arity = ArgumentArity.OneOrMore };
-        var days = new Option<int>("--days") { Description = "How long the certificates are valid.", DefaultValueFactory = _ => 365, HelpName = "DAYS" };
+        var days = new NumberOption<int>("--days", "How long the certificates are valid.", 365) { HelpName = "DAYS", Min = 1, Max = MaxDays };
         var command = new Command(verb, description) { directory, names, days };
         command.SetAction(isWrite: false, (session, _) =>
         {
-            int valid = session.Parsed.GetValue(days);
-            if (valid is < 1 or > MaxDays)
-            {
-                throw new UsageException($"--days must be from 1 to {MaxDays}, not {valid}");
-            }
-
+            int valid = days.GetRequiredValue(session);
             Write(session, directory.GetValue(session), session.Parsed.GetValue(names)!,
                 (ca, path, name) => issue(session, ca, path, name, valid));
             return Task.FromResult(ExitCode.Ok);

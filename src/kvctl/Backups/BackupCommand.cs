@@ -28,7 +28,7 @@ internal sealed class BackupCommand
         Command command = new("list", "Lists the backups in a target, and the revisions that can be restored. Without TARGET, asks the running cluster, "
             + "and exits with 6 if its backups are failing.") { _target };
         _archive.AddTo(command);
-        command.SetAction(isWrite: false, (session, cancellationToken) => _target.GetValue(session) is null
+        command.SetAction(isWrite: false, (session, cancellationToken) => session.Parsed.GetValue(_target) is null
             ? ShowStatusAsync(session, cancellationToken)
             : RunAsync(session, (_, catalogs) => List(session, catalogs), cancellationToken));
         return command;
@@ -59,14 +59,13 @@ internal sealed class BackupCommand
         Func<ParseResult, RestoreTarget> destination = SnapshotCommand.AddRestoreOptions(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
-            ParseResult parsed = session.Parsed;
-            RestorePoint point = new(parsed.GetValue(revision) ?? long.MaxValue, ParseTime(parsed.GetValue(time)), parsed.GetValue(backup))
+            RestorePoint point = new(session.Parsed.GetValue(revision) ?? long.MaxValue, ParseTime(time.GetValue(session)), backup.GetValue(session))
             {
-                AllowsInexact = parsed.GetValue(inexact),
+                AllowsInexact = inexact.GetValue(session),
                 Now = DateTime.UtcNow,
             };
             RestoreTarget into = point.Time is null || point.Revision == long.MaxValue
-                ? destination(parsed) : throw new UsageException("give --revision or --time, not both");
+                ? destination(session.Parsed) : throw new UsageException("give --revision or --time, not both");
             SnapshotFiles.Check(into);
 
             // Reject a non-empty directory now, because the restore itself would notice only after the download.

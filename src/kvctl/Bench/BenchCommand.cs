@@ -50,10 +50,9 @@ internal static class BenchCommand
         };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
-            ParseResult parsed = session.Parsed;
-            BenchWorkload benchWorkload = ParseName("WORKLOAD", parsed.GetValue(workload)!, Workloads);
-            BenchTarget benchTarget = ParseName("--target", parsed.GetValue(target)!, Targets);
-            long keyCount = parsed.GetValue(keys) ?? (benchWorkload == BenchWorkload.Put ? 0 : DefaultReadKeys);
+            BenchWorkload benchWorkload = ParseName("WORKLOAD", session.Parsed.GetValue(workload)!, Workloads);
+            BenchTarget benchTarget = ParseName("--target", session.Parsed.GetValue(target)!, Targets);
+            long keyCount = session.Parsed.GetValue(keys) ?? (benchWorkload == BenchWorkload.Put ? 0 : DefaultReadKeys);
             return RunAsync(session, new BenchOptions
             {
                 Workload = benchWorkload,
@@ -61,16 +60,16 @@ internal static class BenchCommand
                 Endpoints = EndpointsOf(session, benchTarget),
                 Authorization = session.Authorization,
                 Tls = session.Tls,
-                Clients = ParseNumbers("--clients", parsed.GetValue(clients)!, MaxClients),
+                Clients = ParseNumbers("--clients", session.Parsed.GetValue(clients)!, MaxClients),
                 Duration = duration.GetRequiredValue(session),
                 Warmup = warmup.GetRequiredValue(session),
                 ValueBytes = valueSize.GetRequiredValue(session),
                 Keys = Numbers.InRange<long>(keys.Name, keyCount, benchWorkload == BenchWorkload.Put ? 0 : 1, 1_000_000_000_000),
                 ReadPercent = reads.GetRequiredValue(session),
-                SkipsPreload = parsed.GetValue(skipPreload),
+                SkipsPreload = skipPreload.GetValue(session),
                 Seed = seed.GetRequiredValue(session),
                 Threads = threads.GetValue(session),
-                Pids = parsed.GetValue(pids) is { } list ? ParsePids(list) : [],
+                Pids = pids.GetValue(session) is { } list ? ParsePids(list) : [],
             }, cancellationToken);
         });
         return command;

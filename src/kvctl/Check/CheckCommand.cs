@@ -41,26 +41,25 @@ internal static class CheckCommand
         };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
-            ParseResult parsed = session.Parsed;
             var checkOptions = new CheckRunOptions
             {
                 Duration = duration.GetRequiredValue(session),
                 Tls = session.Tls,
                 Authorization = session.Authorization,
-                Faults = ParseFaults(parsed.GetValue(chaos)),
-                Seed = parsed.GetValue(seed) ?? Random.Shared.Next(1, 1_000_000),
+                Faults = ParseFaults(chaos.GetValue(session)),
+                Seed = session.Parsed.GetValue(seed) ?? Random.Shared.Next(1, 1_000_000),
                 Clients = clients.GetRequiredValue(session),
                 Keys = keys.GetRequiredValue(session),
                 Rate = rate.GetRequiredValue(session),
                 MaxOperations = maxOperations.GetRequiredValue(session),
                 RequestTimeout = requestTimeout.GetRequiredValue(session),
-                ReportPath = parsed.GetValue(report)!,
-                KeepsKeys = parsed.GetValue(keep),
-                MirrorTo = parsed.GetValue(mirror) is { } other ? GlobalOptions.ParseEndpoints(mirror.Name, other) : [],
+                ReportPath = session.Parsed.GetValue(report)!,
+                KeepsKeys = keep.GetValue(session),
+                MirrorTo = mirror.GetValue(session) is { } other ? GlobalOptions.ParseEndpoints(mirror.Name, other) : [],
                 Prefix = $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/",
-                CommandLine = "kvctl " + string.Join(' ', parsed.Tokens.Select(token => token.Value)),
+                CommandLine = "kvctl " + string.Join(' ', session.Parsed.Tokens.Select(token => token.Value)),
             };
-            return RunAsync(session, checkOptions.NeedsScript ? checkOptions with { ScriptPath = FindScript(parsed.GetValue(script)!) } : checkOptions,
+            return RunAsync(session, checkOptions.NeedsScript ? checkOptions with { ScriptPath = FindScript(session.Parsed.GetValue(script)!) } : checkOptions,
                 cancellationToken);
         });
         return command;

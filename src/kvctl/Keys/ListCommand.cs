@@ -27,18 +27,17 @@ internal static class ListCommand
         command.Aliases.Add("ls");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            ParseResult parsed = session.Parsed;
-            KeyRange range = Range(session, parsed.GetValue(prefix), parsed.GetValue(prefixOption), parsed.GetValue(start), parsed.GetValue(end));
+            KeyRange range = Range(session, prefix.GetValue(session), prefixOption.GetValue(session), start.GetValue(session), end.GetValue(session));
             (long? limitValue, long? past) = (limit.GetValue(session), await at.ResolveAsync(session, cancellationToken));
             var options = new ListOptions
             {
-                KeysOnly = parsed.GetValue(keysOnly),
+                KeysOnly = keysOnly.GetValue(session),
                 Consistency = session.Consistency,
                 Revision = past,
-                Reverse = parsed.GetValue(reverse),
+                Reverse = reverse.GetValue(session),
                 Limit = limitValue,
             };
-            return parsed.GetValue(count)
+            return count.GetValue(session)
                 ? await CountAsync(session, range, past, cancellationToken) : await ListAsync(session, range, options, cancellationToken);
         });
         return command;

@@ -19,7 +19,7 @@ internal static class PutCommand
         var ifAbsent = new FlagOption("--if-absent", "Only if the key does not exist.");
         var prev = new FlagOption("--prev", "Print the value that was replaced.");
         DurationOption ttl = SharedOptions.Ttl("TIME", "Delete the key after this time, such as 30s, unless it is written again.");
-        var lease = new Option<long?>("--lease") { Description = "Delete the key when this lease ends; see lease grant.", HelpName = "ID" };
+        var lease = new TextOption("--lease", "ID", "Delete the key when this lease ends; see lease grant.");
         var once = new TextOption("--idempotency-key", "KEY",
             "Apply the write at most once, even if the command is repeated with this idempotency key within 10 minutes.");
         var command = new Command("put", "Writes a key. Exit code 0 means that a majority has the value on disk.") { key, value, file, ifRevision,
@@ -49,7 +49,7 @@ internal static class PutCommand
                 WithPrevious = prev.GetValue(session),
                 Ttl = ttl.GetValue(session),
                 IdempotencyKey = once.GetValue(session),
-                Lease = session.Parsed.GetValue(lease) is { } id ? LeaseCommand.CheckId("--lease", id) : null,
+                Lease = lease.GetValue(session) is { } id ? LeaseCommand.ParseId(id) : null,
             };
             if (putOptions is { Ttl: not null, Lease: not null })
             {

@@ -7,6 +7,8 @@ namespace RaftStore.Kvctl.Leases;
 /// <summary><c>kvctl lease</c>: grants, renews, revokes and shows leases.</summary>
 internal static class LeaseCommand
 {
+    private const string HexHint = "Put 0x before an id from etcdctl or from a lock's key";
+
     public static Command Create() =>
         new("lease", "Manages leases, whose keys are deleted when they expire. Attach a key with put --lease, or give it its own lease with put --ttl.")
         {
@@ -17,21 +19,33 @@ internal static class LeaseCommand
             CreateGet(),
         };
 
-    /// <summary>Reads the id of a lease.</summary>
-    /// <exception cref="UsageException">The id is 0, which is not a valid lease id.</exception>
-    public static long CheckId(string what, long id) => id != 0 ? id : throw new UsageException($"{what} must be the id of a lease, not {id}");
+    /// <summary>Parses the id of a lease: decimal, or hexadecimal after <c>0x</c>.</summary>
+    /// <exception cref="UsageException">It is no such number, or is 0.</exception>
+    public static long ParseId(string text)
+    {
+        // etcdctl pads its hexadecimal ids with zeros. Read as decimal, one of those would name another lease.
+        bool isNumber = text.StartsWith("0x", StringComparison.Ordinal)
+            ? long.TryParse(text[2..], NumberStyles.HexNumber, provider: null, out long id)
+            : long.TryParse(text, out id) && text[0] != '0';
+        if (!isNumber || id == 0)
+        {
+            throw new UsageException($"'{text}' is not the id of a lease. {HexHint}");
+        }
 
-    private static Argument<long> IdArgument() => new("ID") { Description = "The lease's id; see lease list." };
+        return id;
+    }
+
+    private static TextArgument IdArgument() => new("ID", "The lease's id; see lease list.");
 
     private static Command CreateGrant()
     {
         var ttl = new TextArgument("TTL", "The time to live after each renewal, such as 30s; at least 1s.");
-        var id = new Option<long?>("--id") { Description = "The lease's id. Default: the cluster chooses one.", HelpName = "ID" };
+        var id = new TextOption("--id", "ID", "The lease's id. Default: the cluster chooses one.");
         var command = new Command("grant", "Creates a lease, and prints its id.") { ttl, id };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             TimeSpan lifetime = Durations.Parse("TTL", ttl.GetValue(session), Durations.MaxTtlHours);
-            long? wanted = session.Parsed.GetValue(id) is { } given ? CheckId("--id", given) : null;
+            long? wanted = id.GetValue(session) is { } given ? ParseId(given) : null;
             LeaseStatus lease = await session.Client.Leases.GrantAsync(lifetime, wanted, cancellationToken);
             session.Print(session.IsJson ? ToJson(lease) : $"{lease.Id}\n");
             return ExitCode.Ok;
@@ -41,14 +55,14 @@ internal static class LeaseCommand
 
     private static Command CreateKeepAlive()
     {
-        Argument<long> id = IdArgument();
+        TextArgument id = IdArgument();
         var once = new FlagOption("--once", "Renew it once.");
         var command = new Command("keepalive", "Renews a lease until you press Ctrl-C, three times per time to live.") { id, once };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             while (true)
             {
-                long lease = CheckId("ID", session.Parsed.GetValue(id));
+                long lease = ParseId(id.GetValue(session));
                 if (await session.Client.Leases.KeepAliveAsync(lease, cancellationToken) is not { } renewed)
                 {
                     return NotFound(session, lease);
@@ -72,18 +86,17 @@ internal static class LeaseCommand
 
     private static Command CreateRevoke()
     {
-        Argument<long> id = IdArgument();
+        TextArgument id = IdArgument();
         var command = new Command("revoke", "Revokes a lease and deletes its keys.") { id };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            long lease = CheckId("ID", session.Parsed.GetValue(id));
+            long lease = ParseId(id.GetValue(session));
             if (await session.Client.Leases.RevokeAsync(lease, cancellationToken) is not { } deleted)
             {
                 return NotFound(session, lease);
             }
 
-            session.Print(new(deleted), LeaseJson.Default.RevokeOutput,
-                $"lease {lease} ended, {TextFormat.Count(deleted, "key")} deleted\n");
+            session.Print(new(deleted), LeaseJson.Default.RevokeOutput, $"lease {lease} ended, {TextFormat.Count(deleted, "key")} deleted\n");
             return ExitCode.Ok;
         });
         return command;
@@ -116,11 +129,11 @@ internal static class LeaseCommand
 
     private static Command CreateGet()
     {
-        Argument<long> id = IdArgument();
+        TextArgument id = IdArgument();
         var command = new Command("get", "Shows a lease and its keys.") { id };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            long asked = CheckId("ID", session.Parsed.GetValue(id));
+            long asked = ParseId(id.GetValue(session));
             if (await session.Client.Leases.GetAsync(asked, withKeys: true, cancellationToken) is not { } lease)
             {
                 return NotFound(session, asked);
@@ -135,7 +148,7 @@ internal static class LeaseCommand
 
     private static int NotFound(Session session, long id)
     {
-        session.Note($"there is no lease {id}; it may have ended");
+        session.Note($"there is no lease {id}; it may have ended. {HexHint}");
         return ExitCode.NotFound;
     }
 

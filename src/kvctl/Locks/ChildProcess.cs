@@ -11,7 +11,7 @@ internal static class ChildProcess
     /// <summary>How long to wait after Ctrl-C before sending SIGTERM to the child. The terminal sends Ctrl-C to the child too.</summary>
     private static readonly TimeSpan InterruptGracePeriod = TimeSpan.FromSeconds(20);
 
-    /// <summary>The time between SIGTERM and SIGKILL.</summary>
+    /// <summary>The time between SIGTERM and SIGKILL, while the lock is held.</summary>
     private static readonly TimeSpan TerminateGracePeriod = TimeSpan.FromSeconds(5);
 
     /// <summary>How often to record the child's descendant processes. Descendants must be recorded in advance: on Ctrl-C, a child shell exits at once, and its
@@ -21,10 +21,11 @@ internal static class ChildProcess
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Waits until a process exits. If the process must be terminated, its descendants are terminated too.</summary>
+    /// <param name="lossGracePeriod">The time between the loss of the lock and SIGKILL.</param>
     /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM.</param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
     /// <returns>The exit code; null if the process was terminated because the lock was lost.</returns>
-    public static async Task<int?> WaitAsync(Process process, CancellationToken interrupted, CancellationToken lost)
+    public static async Task<int?> WaitAsync(Process process, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
     {
         ProcessTree tree = new(process);
         using PosixSignalRegistration terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => tree.Terminate());
@@ -42,7 +43,7 @@ internal static class ChildProcess
         }
 
         tree.Terminate();
-        if (!await WaitForExitAsync(tree, TerminateGracePeriod, CancellationToken.None))
+        if (!await WaitForExitAsync(tree, TerminateGracePeriod, lost) && !await WaitForExitAsync(tree, lossGracePeriod, CancellationToken.None))
         {
             tree.Kill();
             await process.WaitForExitAsync(CancellationToken.None);

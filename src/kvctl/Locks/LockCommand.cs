@@ -37,12 +37,12 @@ internal static class LockCommand
             await using ILockHandle? held = await AcquireAsync(session, name.GetValue(session), value: null, ttl, wait, cancellationToken);
             if (held is null)
             {
-                return NotHeld(session);
+                return ExitCode.NotFound;
             }
 
             if (session.Parsed.GetValue(program) is [var file, .. var arguments])
             {
-                return await RunAsync(session, held, file, arguments, cancellationToken);
+                return await RunAsync(session, held, ttl.GetRequiredValue(session), file, arguments, cancellationToken);
             }
 
             return await HoldAsync(session, held, $"{held.Fence}\n", cancellationToken);
@@ -70,7 +70,7 @@ internal static class LockCommand
             await using ILockHandle? held = await AcquireAsync(session, election, bytes, ttl, wait, cancellationToken);
             if (held is null)
             {
-                return NotHeld(session);
+                return ExitCode.NotFound;
             }
 
             await session.Client.PutAsync(key, bytes, new PutOptions { Lease = held.Lease, Fence = held.Fence }, cancellationToken);
@@ -85,7 +85,7 @@ internal static class LockCommand
         new("--wait", "Give up after this time, with exit code 1. Default: never.") { HelpName = "TIME", AllowsZero = true });
 
     private static async Task<ILockHandle?> AcquireAsync(
-        Session session, string name, byte[]? value, DurationOption ttl, DurationOption wait, CancellationToken cancellationToken)
+        Session session, string name, ByteSequence? value, DurationOption ttl, DurationOption wait, CancellationToken cancellationToken)
     {
         TimeSpan lifetime = ttl.GetRequiredValue(session);
         TimeSpan? limit = wait.GetValue(session);
@@ -94,7 +94,7 @@ internal static class LockCommand
             throw new UsageException($"'{name}' is not a valid name");
         }
 
-        LockOptions options = new() { Ttl = lifetime, Value = value is null ? null : (ByteSequence?)value };
+        LockOptions options = new() { Ttl = lifetime, Value = value };
         Task<ILockHandle?> acquiring = session.Client.Locks.TryAcquireAsync(name, limit ?? Timeout.InfiniteTimeSpan, options, cancellationToken);
         if (await Task.WhenAny(acquiring, Task.Delay(NoticeDelay, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
         {
@@ -102,7 +102,15 @@ internal static class LockCommand
                 ? $"another client holds '{name}'; waiting" : "the cluster has no leader; waiting for one (see kvctl status)");
         }
 
-        return await acquiring;
+        ILockHandle? held = await acquiring;
+        if (held is null)
+        {
+            // A wait also times out during an outage. Then this read fails, and says why.
+            await session.Client.GetRevisionAsync(cancellationToken);
+            session.Note("another client holds the lock");
+        }
+
+        return held;
     }
 
     private static async Task<bool> HasLeaderAsync(Session session, CancellationToken cancellationToken)
@@ -117,12 +125,6 @@ internal static class LockCommand
         }
     }
 
-    private static int NotHeld(Session session)
-    {
-        session.Note("another client holds the lock");
-        return ExitCode.NotFound;
-    }
-
     private static async Task<int> HoldAsync(Session session, ILockHandle held, string text, CancellationToken cancellationToken)
     {
         session.Print(new(held.Fence.Lock, held.Fence.Token), LockJson.Default.LockOutput, text);
@@ -131,12 +133,15 @@ internal static class LockCommand
         return cancellationToken.IsCancellationRequested ? ExitCode.Ok : Lost(session);
     }
 
-    private static async Task<int> RunAsync(Session session, ILockHandle held, string file, string[] arguments, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(
+        Session session, ILockHandle held, TimeSpan ttl, string file, string[] arguments, CancellationToken cancellationToken)
     {
         try
         {
             using Process process = Process.Start(new ProcessStartInfo(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } })!;
-            return await ChildProcess.WaitAsync(process, interrupted: cancellationToken, held.Lost) ?? Lost(session);
+
+            // The client reports the loss 5 % of the TTL before the lease can expire. The command must be gone by then.
+            return await ChildProcess.WaitAsync(process, lossGracePeriod: ttl * 0.04, interrupted: cancellationToken, held.Lost) ?? Lost(session);
         }
         catch (Win32Exception exception)
         {

@@ -32,22 +32,21 @@ internal static class ImportCommand
         var command = new Command("import", Description) { file, format, prefix, dryRun, prune, etcd, once, delete };
         command.SetAction(isWrite: true, (session, cancellationToken) =>
         {
-            ParseResult parsed = session.Parsed;
-            byte[] common = session.PrefixBytes(parsed.GetValue(prefix)!);
-            string? addresses = parsed.GetValue(etcd);
+            byte[] common = session.PrefixBytes(prefix.GetValue(session)!);
+            string? addresses = etcd.GetValue(session);
             Option[] others = addresses is null ? [once, delete] : [format, dryRun, prune];
-            if (Array.Find(others, option => parsed.GetResult(option) is { Implicit: false }) is { } misplaced)
+            if (Array.Find(others, option => session.Parsed.GetResult(option) is { Implicit: false }) is { } misplaced)
             {
                 throw new UsageException($"{misplaced.Name} works only with {(addresses is null ? "--from-etcd" : "a FILE")}; see kvctl import --help");
             }
 
-            return (parsed.GetValue(file), addresses) switch
+            return (file.GetValue(session), addresses) switch
             {
                 ({ } path, null) => FileImportCommand.RunAsync(
-                    session, new(path, parsed.GetValue(format)!, common, parsed.GetValue(dryRun), parsed.GetValue(prune)), cancellationToken),
+                    session, new(path, session.Parsed.GetValue(format)!, common, dryRun.GetValue(session), prune.GetValue(session)), cancellationToken),
                 (null, not null) => EtcdImportCommand.RunAsync(
                     session,
-                    new(GlobalOptions.ParseEndpoints("--from-etcd", addresses), common, parsed.GetValue(once), parsed.GetValue(delete)),
+                    new(GlobalOptions.ParseEndpoints("--from-etcd", addresses), common, once.GetValue(session), delete.GetValue(session)),
                     cancellationToken),
                 _ => throw new UsageException("give a FILE, or --from-etcd"),
             };

@@ -35,8 +35,7 @@ internal sealed class SourceOptions
     /// <exception cref="UsageException">An option is invalid.</exception>
     public EtcdClient? Connect(Session session)
     {
-        ParseResult parsed = session.Parsed;
-        (string? addresses, string? name) = (parsed.GetValue(_endpoints), parsed.GetValue(_context));
+        (string? addresses, string? name) = (_endpoints.GetValue(session), _context.GetValue(session));
         if (addresses is null && name is null)
         {
             return null;
@@ -45,14 +44,14 @@ internal sealed class SourceOptions
         var saved = ContextFile.Read(session.Io);
         SavedContext? context = name is null ? null : addresses is null ? saved.Get(name) : throw new UsageException("give either --from or --from-context");
         List<Uri> endpoints = GlobalOptions.ParseEndpoints(context is null ? "--from" : $"context {name}", context?.Endpoints ?? addresses!);
-        string? certificate = parsed.GetValue(_certificate);
+        string? certificate = _certificate.GetValue(session);
         EtcdCredentials credentials = new(
-            TlsFiles.Read((_caFile.Name, _certificate.Name, _key.Name), parsed.GetValue(_caFile) ?? context?.CaFile ?? session.CaFile, certificate,
-                parsed.GetValue(_key)),
-            parsed.GetValue(_user) is { } user ? $"{user}:{Credentials.Password(session.Io, $"Password of {user} at the source: ", PasswordVariable)}" : null)
+            TlsFiles.Read((_caFile.Name, _certificate.Name, _key.Name), _caFile.GetValue(session) ?? context?.CaFile ?? session.CaFile, certificate,
+                _key.GetValue(session)),
+            _user.GetValue(session) is { } user ? $"{user}:{Credentials.Password(session.Io, $"Password of {user} at the source: ", PasswordVariable)}" : null)
         {
             TlsOptionNames = $"{_caFile.Name}, {_certificate.Name} and {_key.Name}",
-            Token = parsed.GetValue(_tokenFile) is { } path ? Credentials.ReadToken(_tokenFile.Name, path)
+            Token = _tokenFile.GetValue(session) is { } path ? Credentials.ReadToken(_tokenFile.Name, path)
                 : certificate is null ? saved.TokenFor(endpoints) : null,
             ClusterId = EtcdCredentials.ParseClusterId(context?.ClusterId),
         };

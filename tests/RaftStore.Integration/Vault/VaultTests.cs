@@ -68,8 +68,7 @@ public sealed class VaultTests : IDisposable
     private async Task<string> StartConsulAsync()
     {
         // Gossip also uses UDP, so it cannot have one of the ports that Ports reserves with a UDP socket.
-        using TcpListener free = new(IPAddress.Loopback, 0);
-        free.Start();
+        using TcpListener free = Ports.Listen();
         (int port, int gossip) = (Ports.Next(), ((IPEndPoint)free.LocalEndpoint).Port);
         free.Stop();
         _processes.Add(ServerProcess.StartProgram(["consul", "agent", "-dev", "-log-level=warn", $"-http-port={port}", $"-server-port={Ports.Next()}",

@@ -33,9 +33,12 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
         ILockHandle held = await _store.Locks.AcquireAsync("fence", Long);
         Assert.True((await _store.Txn().Fenced(held).IfAbsent("fenced").Put("fenced", "1", Hour).CommitAsync()).Succeeded);
         await held.DisposeAsync();
+        long lease = (await _store.GetAsync("fenced"))!.Lease;
+        await using RaftStoreClient fencedClient = node.Connect(options => options.Fence = held.Fence);
 
         Task[] writes =
         [
+            fencedClient.Leases.RevokeAsync(lease),
             _store.Txn().Nested(nested => nested.Fenced(held).Put("fenced", "2")).CommitAsync(),
             _store.DeleteAsync("fenced", new DeleteOptions { Fence = held.Fence }),
             _store.DeleteRangeAsync(KeyRange.Prefix("fenced"), new DeleteOptions { Fence = held.Fence }),

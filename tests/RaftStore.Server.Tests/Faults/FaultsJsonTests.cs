@@ -19,6 +19,7 @@ public sealed class FaultsJsonTests
 
     [Theory]
     [InlineData("[]", "must be a JSON object")]
+    [InlineData("", "at least {}")]
     [InlineData("{", "is not valid JSON")]
     [InlineData("{}", "has no fault")]
     [InlineData("""{"to":[],"from":[]}""", "has no fault")]

@@ -44,8 +44,7 @@ public sealed class ProgramTests : IDisposable
     [Fact]
     public async Task Start_ClientPortInUse_Exits2AndLeavesNoData()
     {
-        using TcpListener taken = new(IPAddress.Loopback, 0);
-        taken.Start();
+        using TcpListener taken = Ports.Listen();
         int port = ((IPEndPoint)taken.LocalEndpoint).Port;
 
         (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", $"http://127.0.0.1:{port}", "--peer-listen", "127.0.0.1:0");
@@ -58,8 +57,7 @@ public sealed class ProgramTests : IDisposable
     [Fact]
     public async Task Start_JsonLogAndPortInUse_WritesOnlyJsonUpToTheFatalError()
     {
-        using TcpListener taken = new(IPAddress.Loopback, 0);
-        taken.Start();
+        using TcpListener taken = Ports.Listen();
 
         ProgramResult ran = await RunToEndAsync("--data", Data, "--listen", $"http://{taken.LocalEndpoint}", "--log-format", "json");
 
@@ -85,8 +83,7 @@ public sealed class ProgramTests : IDisposable
     [Fact]
     public async Task Start_PeerPortInUse_Exits2()
     {
-        using TcpListener taken = new(IPAddress.Loopback, 0);
-        taken.Start();
+        using TcpListener taken = Ports.Listen();
         int port = ((IPEndPoint)taken.LocalEndpoint).Port;
 
         (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", $"127.0.0.1:{port}");

@@ -162,8 +162,7 @@ public sealed class ClientTlsTests : IDisposable
     public async Task ClientCertificate_NamesAUrlForItsIssuer_IsRefusedWithoutFetchingIt()
     {
         await using TestServer server = Start(_ca.IssueFiles("server", "localhost"), ("tls-client-ca", _ca.CaFile));
-        using TcpListener trap = new(IPAddress.Loopback, 0);
-        trap.Start();
+        using TcpListener trap = Ports.Listen();
         using RaftStoreTestCertificates foreign = new("foreign");
         X509AuthorityInformationAccessExtension issuerUrl = new(ocspUris: null, [$"http://{trap.LocalEndpoint}/"]);
         using HttpClient untrusted = Client(server, foreign.IssueFiles("me", "me", extensions: [issuerUrl]));

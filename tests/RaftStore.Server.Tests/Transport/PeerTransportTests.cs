@@ -204,8 +204,7 @@ public sealed class PeerTransportTests
     [InlineData("name")]
     public void Connection_ToTheWrongNode_NeverCountsAsConnected(string misfit)
     {
-        using TcpListener impostor = new(IPAddress.Loopback, 0);
-        impostor.Start();
+        using TcpListener impostor = Ports.Listen();
         string address = impostor.LocalEndpoint.ToString()!;
         using PeerNodeHarness node = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 1, addressOf: _ => address);
         node.Dial();

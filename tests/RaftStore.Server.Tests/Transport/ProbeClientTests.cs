@@ -1,4 +1,3 @@
-using System.Net;
 using System.Net.Sockets;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node.Bootstrap;
@@ -53,8 +52,7 @@ public sealed class ProbeClientTests
     [Fact]
     public async Task Probe_NoNodeListening_SaysWhy()
     {
-        using TcpListener web = new(IPAddress.Loopback, 0);
-        web.Start();
+        using TcpListener web = Ports.Listen();
         Task responding = Task.Run(async () =>
         {
             using Socket socket = await web.AcceptSocketAsync();

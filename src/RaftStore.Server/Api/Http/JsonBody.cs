@@ -51,7 +51,7 @@ internal static class JsonBody
         }
         catch (JsonException exception)
         {
-            return Invalid($"The body is not valid JSON: {exception.Message}");
+            return Invalid(json.IsEmpty ? "The body is empty. Send a JSON object, at least {}." : $"The body is not valid JSON: {exception.Message}");
         }
     }
 

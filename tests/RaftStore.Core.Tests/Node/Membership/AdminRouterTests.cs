@@ -29,34 +29,11 @@ public sealed class AdminRouterTests
         Assert.Equal("n9", asked.Status.Configuration.Find(outcome.Member)?.Name);
     }
 
-    [Fact]
-    public void Request_Repeated_GetsTheSameResponse()
-    {
-        TestCluster cluster = new(3);
-        TestNode leader = cluster.RunUntilLeader();
-        TestNode asked = cluster.Followers[0];
-        (PeerChannel Channel, byte[] Frame)? request = null;
-        cluster.Filter = (_, _, channel, frame) =>
-        {
-            request = frame[12] == (byte)FrameKind.AdminRequest ? (channel, frame.ToArray()) : request;
-            return frame[12] != (byte)FrameKind.AdminResponse;
-        };
-        ValueTask<AdminOutcome> call = asked.Replica.ChangeMembershipAsync(Newcomer, cluster.NowMs + TimeoutMs);
-        cluster.RunUntil(() => leader.Status.AppliedConfiguration.Members.Length == 4, "the change");
-        cluster.Run(200);
-        Assert.False(call.IsCompleted);
-
-        cluster.Filter = null;
-        Assert.Null(leader.Replica.Receive(asked.Id, request!.Value.Channel, request.Value.Frame));
-
-        AdminOutcome outcome = cluster.Await(call);
-        Assert.Equal(AdminResult.Done, outcome.Result);
-        Assert.Equal("n9", leader.Status.AppliedConfiguration.Find(outcome.Member)?.Name);
-    }
-
-    // The leader is killed after making the change, and comes back in the same term without remembering it.
-    [Fact]
-    public void Request_RepeatedAfterALeaderRestart_IsUnknown()
+    // A leader that restarts after making the change comes back in the same term without remembering it.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Request_Repeated_IsDoneOnce(bool restarts)
     {
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
@@ -70,13 +47,21 @@ public sealed class AdminRouterTests
         ValueTask<AdminOutcome> call = asked.Replica.ChangeMembershipAsync(Newcomer, cluster.NowMs + TimeoutMs);
         cluster.RunUntil(() => leader.Status.AppliedConfiguration.Members.Length == 4, "the change");
         long term = leader.Status.Term;
-        leader.Kill();
-        leader.Start();
-        cluster.Filter = null;
+        if (restarts)
+        {
+            leader.Kill();
+            leader.Start();
+        }
+        else
+        {
+            cluster.Run(200);
+            Assert.False(call.IsCompleted);
+        }
 
+        cluster.Filter = null;
         Assert.Null(leader.Replica.Receive(asked.Id, request!.Value.Channel, request.Value.Frame));
         cluster.Settle();
-        Assert.Equal((RaftRole.Follower, term), (leader.Status.Role, leader.Status.Term));
+        Assert.Equal((restarts ? RaftRole.Follower : RaftRole.Leader, term), (leader.Status.Role, leader.Status.Term));
 
         AdminOutcome outcome = cluster.Await(call);
         Assert.Equal(AdminResult.Done, outcome.Result);

@@ -15,7 +15,7 @@ public sealed class ReadRetryTests
     [InlineData(504)]
     public async Task Get_NodeCannotRespond_NextIsAsked(int status)
     {
-        using var broken = new ScriptedServer(_ => Reply.Problem(status, "x", null));
+        using var broken = new ScriptedServer(Reply.Problem(status, "x", null));
         using var server = new ScriptedServer(Reply.Value("hello", 3));
         using RaftStoreClient client = Clients.WithLongTimeouts(broken.Endpoint, server.Endpoint);
 
@@ -97,7 +97,7 @@ public sealed class ReadRetryTests
     [InlineData(410)]
     public async Task Get_FinalRefusal_IsNotRetried(int status)
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(status, "x", "not-applied"));
+        using var server = new ScriptedServer(Reply.Problem(status, "x", "not-applied"));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
@@ -142,7 +142,7 @@ public sealed class ReadRetryTests
     [Fact]
     public async Task Get_ResponseLargerThanTheLimit_IsRefused()
     {
-        using var server = new ScriptedServer(_ => Reply.Value(new string('x', 5000), 3));
+        using var server = new ScriptedServer(Reply.Value(new string('x', 5000), 3));
         using var client = Clients.Plain(new RaftStoreClientOptions
         {
             Endpoints = [server.Endpoint],

@@ -152,7 +152,7 @@ public sealed class WriteRetryTests
     [InlineData(429)]
     public async Task Put_RefusedAsNotApplied_IsRepeatedElsewhere(int status)
     {
-        using var refusing = new ScriptedServer(_ => Reply.Problem(status, "no-leader", "not-applied"));
+        using var refusing = new ScriptedServer(Reply.Problem(status, "no-leader", "not-applied"));
         using var server = new ScriptedServer(Reply.Json(200, Written));
         using RaftStoreClient client = Clients.WithLongTimeouts(refusing.Endpoint, server.Endpoint);
 
@@ -223,7 +223,7 @@ public sealed class WriteRetryTests
     [InlineData(422, "not-applied", WriteOutcome.NotApplied)]
     public async Task Put_OtherRefusals_AreFinalWithTheirOutcome(int status, string? outcome, WriteOutcome expected)
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(status, "x", outcome));
+        using var server = new ScriptedServer(Reply.Problem(status, "x", outcome));
         using var other = new ScriptedServer(Reply.Json(200, Written));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint, other.Endpoint);
 
@@ -243,7 +243,7 @@ public sealed class WriteRetryTests
     public async Task Put_RefusalWithoutBody_IsJudgedByItsStatus(int status, WriteOutcome expected)
     {
         using var other = new ScriptedServer(Reply.Json(200, Written));
-        using var server = new ScriptedServer(_ => Reply.Empty(status, $"Location: {other.Endpoint}v1/kv/k"));
+        using var server = new ScriptedServer(Reply.Empty(status, $"Location: {other.Endpoint}v1/kv/k"));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));

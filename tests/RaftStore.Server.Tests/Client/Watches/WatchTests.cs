@@ -42,7 +42,7 @@ public sealed class WatchTests
     public async Task Watch_EndedByEveryNode_StillMovesOn()
     {
         using var restarted = new ScriptedServer((_, before) => Reply.Binary(Encoding.UTF8.GetBytes(before == 0 ? Begin : Change(5, "a"))));
-        using var cutOff = new ScriptedServer(_ => Reply.Binary(Encoding.UTF8.GetBytes(Begin)));
+        using var cutOff = new ScriptedServer(Reply.Binary(Encoding.UTF8.GetBytes(Begin)));
         using RaftStoreClient client = Clients.WithLongTimeouts(restarted.Endpoint, cutOff.Endpoint);
 
         Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1))).Revision);
@@ -53,7 +53,7 @@ public sealed class WatchTests
     [InlineData("lagging")]
     public async Task Watch_HistoryGone_Fails(string name)
     {
-        using var server = new ScriptedServer(_ => Reply.Binary(Encoding.UTF8.GetBytes($"{Begin}event: {name}\ndata: {{\"resume\":77}}\n\n")));
+        using var server = new ScriptedServer(Reply.Binary(Encoding.UTF8.GetBytes($"{Begin}event: {name}\ndata: {{\"resume\":77}}\n\n")));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", FromStart)));
@@ -65,7 +65,7 @@ public sealed class WatchTests
     [Fact]
     public async Task Watch_RefusedAtTheBeginning_Fails()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(410, "compacted", outcome: null));
+        using var server = new ScriptedServer(Reply.Problem(410, "compacted", outcome: null));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", new WatchOptions { FromRevision = 2 })));

@@ -215,6 +215,24 @@ public sealed class SharedLockTests
         await QueuedAsync(cluster, 1);
     });
 
+    [Theory]
+    [InlineData("3s")]
+    [InlineData("6s")]
+    [InlineData("9s")]
+    public void Lock_WaiterCannotLeaveTheQueue_OutcomeIsUnknown(string wait) => SimulatedCluster.Run(nodes: 3, async cluster =>
+    {
+        GrpcCaller etcd = cluster.Grpc();
+        using HttpClient http = cluster.Http(cluster.Leader);
+        await LockAsync(etcd, await GrantAsync(etcd));
+        Task<HttpResponseMessage> waiting = http.PostAsJsonAsync("/v1/locks/" + Name, new { ttl = "1m", wait });
+        await cluster.DelayAsync(TimeSpan.FromSeconds(1));
+
+        cluster.Isolate(cluster.Leader!);
+
+        using HttpResponseMessage refused = await waiting;
+        Assert.Contains("\"outcome\":\"unknown\"", await refused.Content.ReadAsStringAsync());
+    });
+
     [Fact]
     public void Lock_AllItsKeysAreDeleted_HolderIsToldAndWaiterAsksAgain() => SimulatedCluster.Run(nodes: 3, async cluster =>
     {

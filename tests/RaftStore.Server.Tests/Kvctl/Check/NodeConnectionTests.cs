@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Net;
 using System.Net.Sockets;
 using RaftStore.Kvctl.Check;
 using RaftStore.Verification.Operations;
@@ -18,8 +17,7 @@ public sealed class NodeConnectionTests
     [Fact]
     public async Task Put_ConnectionResetAtOnce_FailsWithoutAnException()
     {
-        using TcpListener listener = new(IPAddress.Loopback, 0);
-        listener.Start();
+        using TcpListener listener = Ports.Listen();
         CheckTargetNode node = new("n1", new Uri($"http://{listener.LocalEndpoint}"));
         using NodeConnection connection = new(node, Stopwatch.StartNew(), TimeSpan.FromSeconds(30));
 

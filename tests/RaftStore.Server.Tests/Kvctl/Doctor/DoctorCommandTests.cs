@@ -1,4 +1,3 @@
-using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography;
@@ -142,8 +141,7 @@ public sealed class DoctorCommandTests : IDisposable
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 expired = new CertificateRequest("CN=127.0.0.1", key, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-2), DateTimeOffset.UtcNow.AddDays(-1));
-        using TcpListener listener = new(IPAddress.Loopback, 0);
-        listener.Start();
+        using TcpListener listener = Ports.Listen();
         _cluster.Listed = one => one.Id == "2" ? one with { Client = $"https://{listener.LocalEndpoint}" } : one;
 
         // kvctl waits only 2 s for a status, so a busy machine may need another try.

@@ -256,7 +256,7 @@ public sealed class DataCommandTests
     [InlineData(500, null, 5, "outcome unknown: it may have been applied, so read the key before you repeat it. ")]
     public async Task Put_Refused_SaysTheOutcomeAndTheServersReason(int status, string? outcome, int code, string said)
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(status, "x", outcome));
+        using var server = new ScriptedServer(Reply.Problem(status, "x", outcome));
 
         // Only a 503 is retried until the time is up; nothing else here may depend on a quick machine.
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", "--timeout", status == 503 ? "3s" : "60s");

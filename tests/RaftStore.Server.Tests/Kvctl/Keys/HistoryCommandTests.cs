@@ -98,7 +98,7 @@ public sealed class HistoryCommandTests
     [InlineData(504, "timeout", 5)]
     public async Task Compact_Refused_HasTheDocumentedExitCode(int status, string name, int code)
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(status, name, status == 504 ? "unknown" : "not-applied"));
+        using var server = new ScriptedServer(Reply.Problem(status, name, status == 504 ? "unknown" : "not-applied"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "compact", "5", "--timeout", "1s");
 

@@ -10,6 +10,7 @@ public sealed class LeaseCommandTests
     [InlineData("lease grant 30s --id 5120 -o json", "POST /v1/leases", "{\"id\":\"5120\",\"ttlMs\":30000,\"remainingMs\":21500,\"keys\":[\"YQ==\"]}\n")]
     [InlineData("lease keepalive 5120 --once", "POST /v1/leases/5120/keepalive", "lease 5120 renewed, lives for 30s\n")]
     [InlineData("lease get 5120", "GET /v1/leases/5120?keys=true", "ttl 30s, remaining 21s\na\n")]
+    [InlineData("lease revoke 0x1400", "DELETE /v1/leases/5120", "lease 5120 ended, 1 key deleted\n")]
     [InlineData("lease revoke 5120", "DELETE /v1/leases/5120", "lease 5120 ended, 1 key deleted\n")]
     public async Task Lease_Command_SendsItsRequestAndPrintsTheResponse(string line, string request, string printed)
     {
@@ -25,7 +26,7 @@ public sealed class LeaseCommandTests
     [Fact]
     public async Task Lease_Gone_ExitsWith1()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(404, "lease-not-found", outcome: "not-applied"));
+        using var server = new ScriptedServer(Reply.Problem(404, "lease-not-found", outcome: "not-applied"));
 
         foreach (string line in new[] { "lease keepalive 7", "lease get 7", "lease revoke 7" })
         {
@@ -51,6 +52,8 @@ public sealed class LeaseCommandTests
     [InlineData("put a 1 --ttl 30", "such as")]
     [InlineData("lease grant", "TTL")]
     [InlineData("lease get 0", "id of a lease")]
+    [InlineData("lease revoke 0000000000001400", "Put 0x before")]
+    [InlineData("put k v --lease 1c00", "Put 0x before")]
     public async Task Lease_WrongArguments_ExitsWith2AndSaysWhy(string line, string said)
     {
         Shell.Ran ran = await Shell.RunAsync(line.Split(' '));

@@ -24,11 +24,26 @@ public sealed class LockCommandTests
     [Fact]
     public async Task Lock_HeldByAnother_ExitsWith1()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(409, "lock-held", outcome: "not-applied"));
+        using var server = new ScriptedServer(request => request.Method == "GET" ? Reply.Lines() : Reply.Problem(409, "lock-held", outcome: "not-applied"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "lock", "job", "--wait", "0s");
 
         ran.AssertReports(1, "another client");
+    }
+
+    // Defects: the waiter gave up at the first refused connection, and a wait that ended in an outage blamed another client.
+    [Fact]
+    public async Task Lock_NodeStopsDuringTheWait_WaitsAndThenReportsTheOutage()
+    {
+        var server = new ScriptedServer(request => request.Method == "GET" ? Reply.Silence : Reply.Json(202, """{"name":"job","token":0,"lease":"5"}"""));
+        Stopwatch waited = Stopwatch.StartNew();
+        Task<Shell.Ran> running = Shell.RunAsync(server, "lock", "job", "--wait", "5s", "--ttl", "1h");
+        await Eventually.HoldsAsync("it has its claim", () => server.Requests.Any(request => request.Target.Contains("lease")));
+
+        server.Dispose();
+
+        (await running).AssertReports(4, "refused the connection");
+        Assert.True(waited.Elapsed.TotalSeconds > 4);
     }
 
     [Fact]
@@ -43,15 +58,17 @@ public sealed class LockCommandTests
         Assert.Equal("DELETE", server.Requests[^1].Method);
     }
 
-    // Defect: only the shell ended, and the job that it had started ran on beside the next holder's.
-    [Fact]
-    public async Task Lock_Lost_TerminatesChildProcesses()
+    // Defects: a job that the shell had started, or one that ignored SIGTERM, ran on beside the next holder's.
+    [Theory]
+    [InlineData("sh -c 'echo begun; exec cat'; echo done")]
+    [InlineData("trap 'sleep 4; echo done' TERM; echo begun; while :; do sleep 1; done")]
+    public async Task Lock_Lost_TerminatesChildProcesses(string job)
     {
-        ProcessStartInfo script = new("sh", ["-c", "sh -c 'echo begun; exec cat'; echo done"]) { RedirectStandardInput = true, RedirectStandardOutput = true };
+        ProcessStartInfo script = new("sh", ["-c", job]) { RedirectStandardInput = true, RedirectStandardOutput = true };
         using Process shell = Process.Start(script)!;
         Assert.Equal("begun", await shell.StandardOutput.ReadLineAsync());
 
-        Assert.Null(await ChildProcess.WaitAsync(shell, CancellationToken.None, lost: new CancellationToken(canceled: true)));
+        Assert.Null(await ChildProcess.WaitAsync(shell, lossGracePeriod: TimeSpan.Zero, CancellationToken.None, lost: new CancellationToken(canceled: true)));
 
         // The output ends when the last process that has it is gone.
         Assert.Empty(await shell.StandardOutput.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(1)));

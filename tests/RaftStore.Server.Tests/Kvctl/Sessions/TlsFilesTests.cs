@@ -70,8 +70,7 @@ public sealed class TlsFilesTests : IDisposable
     /// <summary>Whether a handshake with a server at localhost succeeds.</summary>
     private static async Task<bool> AcceptsAsync(SslClientAuthenticationOptions options, SslStreamCertificateContext shown)
     {
-        using TcpListener listener = new(IPAddress.Loopback, 0);
-        listener.Start();
+        using TcpListener listener = Ports.Listen();
         using TcpClient near = new();
         await near.ConnectAsync((IPEndPoint)listener.LocalEndpoint);
         using TcpClient far = await listener.AcceptTcpClientAsync();

@@ -37,8 +37,8 @@ public sealed class SnapshotCommandTests : IDisposable
     [Fact]
     public async Task Save_NodeRefuses_TriesTheNext()
     {
-        using var busy = new ScriptedServer(_ => Reply.Problem(503, "overloaded", outcome: null, "Retry-After: 1"));
-        using var server = new ScriptedServer(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
+        using var busy = new ScriptedServer(Reply.Problem(503, "overloaded", outcome: null, "Retry-After: 1"));
+        using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
 
         Shell.Ran ran = await Shell.RunAsync([busy.Endpoint, server.Endpoint], "snapshot", "save", File, "--consistency", "stale");
 
@@ -107,7 +107,7 @@ public sealed class SnapshotCommandTests : IDisposable
     [SupportedOSPlatform("linux")]
     public async Task Save_NewFile_OnlyItsOwnerReads()
     {
-        using var server = new ScriptedServer(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
+        using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
 
         Assert.Equal(0, (await Shell.RunAsync(server, "snapshot", "save", File)).Code);
 
@@ -118,7 +118,7 @@ public sealed class SnapshotCommandTests : IDisposable
     [Fact]
     public async Task Save_SymbolicLink_ReplacesItsTarget()
     {
-        using var server = new ScriptedServer(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
+        using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
         string link = Path.Combine(_directory.FullName, "latest");
         DirectoryInfo kept = _directory.CreateSubdirectory("kept");
         System.IO.File.CreateSymbolicLink(link, "kept/one.snap");
@@ -150,7 +150,7 @@ public sealed class SnapshotCommandTests : IDisposable
         }
 
         System.IO.File.CreateSymbolicLink(device, "/dev/null");
-        using var server = new ScriptedServer(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
+        using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
         foreach (string file in new[] { pipe, device })
         {
             Shell.Ran saved = await Shell.RunAsync(server, "snapshot", "save", file);
