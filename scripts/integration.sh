@@ -210,7 +210,7 @@ build_next_version() (
   cd "$sources"
   git apply "$REPO/tests/RaftStore.Integration/Upgrade/next-version.patch"
   rm -rf "$1"
-  dotnet_build src/raftstore -c Release -o "$1" >&2
+  Strict=false dotnet_build src/raftstore -c Release -o "$1" >&2
 )
 
 need_next_version() {

@@ -56,7 +56,7 @@ public sealed class BrowserTests
         await Expect(browser.Card("Locks").Locator("tbody tr"))
             .ToContainTextAsync(new Regex(@"backup.*host-7 \(process 4711\)anonymous.*\d:\d\d .* ago.*host-8"));
         await browser.Card("Locks").GetByRole(AriaRole.Link).ClickAsync();
-        await Expect(browser.Page.GetByText("This lease has no keys.")).ToBeVisibleAsync();
+        await Expect(browser.Page.GetByText("backup/")).ToBeVisibleAsync();
         await browser.CheckLooksAsync("locks");
 
         await browser.FollowAsync("Keys");

@@ -24,6 +24,7 @@ internal sealed class RandomSteps(Topic topic, int seed)
     private static readonly string[] Users = ["ada", "bob@b.example", "root"];
 
     private readonly Random _random = new(seed);
+    private readonly Dictionary<string, string?> _ends = [];
     private string _lastKey = "";
 
     public List<Step> Make() =>
@@ -120,8 +121,14 @@ internal sealed class RandomSteps(Topic topic, int seed)
         },
     });
 
-    private Step Grant(string name) =>
-        Step.Of("auth/role/grant", new { name, perm = new { permType = One("READ", "WRITE", "READWRITE", "READWRITE"), key = Key(), range_end = End() } });
+    /// <summary>Within a sequence, permissions that begin at one key have one end. Otherwise etcd may list one of them twice.</summary>
+    private Step Grant(string name)
+    {
+        string key = Key();
+        _ends.TryAdd(key, End());
+        var perm = new { permType = One("READ", "WRITE", "READWRITE", "READWRITE"), key, range_end = _ends[key] };
+        return Step.Of("auth/role/grant", new { name, perm });
+    }
 
     private object Txn(int depth) => new { compare = Some(2, Compare), success = Some(3, () => Operation(depth)), failure = Some(2, () => Operation(depth)) };
 

@@ -296,7 +296,7 @@ internal sealed class Session(EtcdTransport store) : IDisposable
         JsonObject fields => new JsonObject(fields.OrderBy(field => field.Key, StringComparer.Ordinal)
             .Select(field => KeyValuePair.Create(field.Key, Map(field.Value, field.Key, change))).Where(field => field.Value is not null)),
         JsonArray elements => new JsonArray([.. elements.Select(element => Map(element, name, change))
-            .OrderBy(element => name is "leases" or "keys" or "perm" ? element!.ToJsonString() : "", StringComparer.Ordinal)]),
+            .OrderBy(element => name is "leases" or "keys" ? element!.ToJsonString() : "", StringComparer.Ordinal)]),
         _ => change(name, node.DeepClone()),
     };
 }

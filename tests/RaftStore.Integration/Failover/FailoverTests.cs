@@ -161,11 +161,13 @@ public sealed class FailoverTests : IDisposable
     private static async Task<TimeSpan> WriteDuringAsync(TestCluster cluster, IReadOnlyList<TestNode> nodes, Func<Task> disturb)
     {
         // A node's first write is slow, because its code is compiled then.
-        long revision = (await Task.WhenAll(nodes.Select(node => cluster.PutAsync(node, "start", "")))).Max(response => response.Revision);
+        await Task.WhenAll(nodes.Select(node => cluster.PutAsync(node, "start", "")));
+        string key = $"{Guid.NewGuid()}";
         Task disturbing = disturb();
         (int Count, TimeSpan Longest)[] writers = await Task.WhenAll(nodes.Concat(nodes).Select(WriteAsync));
         await disturbing;
-        Assert.Equal(revision + writers.Sum(writer => writer.Count) + 1, (await cluster.PutAsync(nodes[0], "end", "")).Revision);
+        NodeResponse last = await cluster.PutAsync(nodes[0], key, "");
+        Assert.Matches($@"""version"":{writers.Sum(writer => writer.Count) + 1}\b", last.Body);
         return writers.Max(writer => writer.Longest);
 
         async Task<(int Count, TimeSpan Longest)> WriteAsync(TestNode node)
@@ -174,7 +176,7 @@ public sealed class FailoverTests : IDisposable
             for (; !disturbing.IsCompleted; count++)
             {
                 Stopwatch clock = Stopwatch.StartNew();
-                NodeResponse response = await node.Http.PutAsync(node.Name, "v");
+                NodeResponse response = await node.Http.PutAsync(key, "v");
                 if (response.Outcome != Outcome.Done)
                 {
                     Assert.Fail($"{node.Name}: {response}\n{cluster.Logs}");

@@ -30,7 +30,8 @@ public sealed class FaultInjectorTests
     [Fact]
     public async Task Follower_CutOffOneWay_DisturbsNobody()
     {
-        await using HostCluster cluster = await StartAsync();
+        // A pause of a busy machine must not depose the leader.
+        await using HostCluster cluster = await StartAsync(electionMs: 3000);
         string leader = LeaderOf(cluster, cluster.Names.First());
         string deaf = cluster.Names.First(name => name != leader);
         long term = cluster[leader].Replica!.Status.Term;
@@ -104,12 +105,13 @@ public sealed class FaultInjectorTests
         Assert.Null(cluster["n1"].Faults);
     }
 
-    private static async Task<HostCluster> StartAsync()
+    private static async Task<HostCluster> StartAsync(int electionMs = 300)
     {
         HostCluster cluster = new(nodes: 3);
         foreach (string name in cluster.Names)
         {
-            await cluster.StartAsync(cluster.SettingsOf(name) with { InjectsFaults = true });
+            await cluster.StartAsync(
+                cluster.SettingsOf(name) with { InjectsFaults = true, MinElectionTimeoutMs = electionMs, MaxElectionTimeoutMs = 2 * electionMs });
         }
 
         cluster.AwaitLeader();

@@ -12,7 +12,7 @@ public sealed class StalledCommitTests
         TestNode follower = cluster.Followers[0];
         cluster.Filter = (_, _, _, frame) => frame.Length <= 1450;
 
-        cluster.Commit(leader, "k", new string('x', 4000));
+        cluster.Await(cluster.Write(leader, "k", new string('x', 4000)));
         cluster.RunUntil(() => leader.Status.IsCommitStalled && follower.Status.IsCommitStalled, "both know of the stall", limitMs: 1000);
         cluster.Run(1000);
         ClusterView view = cluster.Await(follower.Replica.DescribeClusterAsync(cluster.NowMs + 1000));

@@ -23,7 +23,7 @@ public sealed class SnapshotCommandTests : IDisposable
     public async Task Save_CompleteResponse_IsVerifiedAndSaved()
     {
         byte[] snapshot = Snapshot();
-        using var server = new ScriptedServer(_ => Reply.Binary(snapshot, "RaftStore-Revision: 3", "RaftStore-Node: n1"));
+        using var server = new ScriptedServer(Reply.Binary(snapshot, "RaftStore-Revision: 3", "RaftStore-Node: n1"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "snapshot", "save", File);
 
@@ -82,7 +82,7 @@ public sealed class SnapshotCommandTests : IDisposable
         damaged[damaged.Length / 2] ^= 1;
         foreach ((byte[] body, string revision) in new[] { (damaged, "3"), (Snapshot(), "4") })
         {
-            using var server = new ScriptedServer(_ => Reply.Binary(body, $"RaftStore-Revision: {revision}"));
+            using var server = new ScriptedServer(Reply.Binary(body, $"RaftStore-Revision: {revision}"));
 
             Shell.Ran ran = await Shell.RunAsync(server, "snapshot", "save", File);
 
