@@ -10,10 +10,10 @@ public sealed class PlainLineTests
     private const int MaxSlack = 10;
 
     [Fact]
-    public void TupleAssignments_InTheProduct_DoNotGrow() => AssertAtMost(296, CSharpSource.CountTupleAssignments);
+    public void TupleAssignments_InTheProduct_DoNotGrow() => AssertAtMost(288, CSharpSource.CountTupleAssignments);
 
     [Fact]
-    public void ChainsOfConditionals_InTheProduct_DoNotGrow() => AssertAtMost(147, CSharpSource.CountConditionalChains);
+    public void ChainsOfConditionals_InTheProduct_DoNotGrow() => AssertAtMost(144, CSharpSource.CountConditionalChains);
 
     [Fact]
     public void HiddenIfs_InTheProduct_DoNotGrow() => AssertAtMost(98, CSharpSource.CountHiddenIfs);

@@ -101,8 +101,13 @@ internal static partial class ConnectionString
 
     private static Uri ParseEndpoint(string text, string scheme)
     {
-        bool hasPort = text.LastIndexOf(':') > text.LastIndexOf(']');
-        string url = text.Contains("://") ? text : hasPort ? $"{scheme}://{text}" : $"{scheme}://{text}:{DefaultPort}";
+        string url = text;
+        if (!text.Contains("://"))
+        {
+            bool hasPort = text.LastIndexOf(':') > text.LastIndexOf(']');
+            url = hasPort ? $"{scheme}://{text}" : $"{scheme}://{text}:{DefaultPort}";
+        }
+
         return Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) && RaftStoreClientOptions.IsEndpoint(endpoint)
             ? endpoint : throw Invalid($"has {Show(text)} in Endpoints. Use http://HOST:PORT or https://HOST:PORT, and separate other options with semicolons");
     }

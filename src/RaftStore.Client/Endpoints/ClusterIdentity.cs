@@ -41,7 +41,8 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
     /// <returns>False if the response comes from another cluster.</returns>
     public bool Observe(ApiResponse response)
     {
-        (string? id, long revision) = (response.ClusterId, response.RevisionOrZero);
+        string? id = response.ClusterId;
+        long revision = response.RevisionOrZero;
         if (revision > Volatile.Read(ref _revision))
         {
             lock (_replaced)
@@ -78,7 +79,8 @@ internal sealed class ClusterIdentity(RaftStoreClientOptions options)
         lock (_replaced)
         {
             _replaced.Add(_id!);
-            (_id, _revision) = (response.ClusterId, response.RevisionOrZero);
+            _id = response.ClusterId;
+            _revision = response.RevisionOrZero;
         }
     }
 }

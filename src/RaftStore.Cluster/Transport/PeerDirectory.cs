@@ -19,8 +19,11 @@ internal sealed class PeerDirectory(PeerIdentity self, Func<Member, IReadOnlyLis
 
     /// <summary>A member's program version, as of this node's last connection to it; null if there was no connection, or the member reported no
     /// version.</summary>
-    public string? VersionOf(NodeId member) =>
-        member == self.Id ? ServerVersion.Text : _processes.GetValueOrDefault(member).Version is { Length: > 0 } version ? version : null;
+    public string? VersionOf(NodeId member)
+    {
+        string? version = member == self.Id ? ServerVersion.Text : _processes.GetValueOrDefault(member).Version;
+        return string.IsNullOrEmpty(version) ? null : version;
+    }
 
     /// <summary>Addresses to try for a peer; the address from the peer's handshake comes last. If a peer has moved, its handshake reports the new address
     /// before the configuration does. A wrong address does no harm, because the handshake checks the cluster id and both node ids.</summary>

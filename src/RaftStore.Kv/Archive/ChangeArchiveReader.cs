@@ -87,10 +87,13 @@ public sealed class ChangeArchiveReader
         }
 
         ReadOnlySpan<byte> head = Read(ChangeArchiveFormat.ChangeBytes).Span;
-        (long revision, long timeMs) = (head.FieldAt(0), head.FieldAt(1));
-        (long version, long leaseId) = (head.FieldAt(2), head.FieldAt(3));
+        long revision = head.FieldAt(0);
+        long timeMs = head.FieldAt(1);
+        long version = head.FieldAt(2);
+        long leaseId = head.FieldAt(3);
         (uint keyBytes, uint valueBytes) = ChangeArchiveFormat.Unpack(head.FieldAt(4));
-        (bool isAttributed, keyBytes) = (keyBytes >= ChangeArchiveFormat.AttributedFlag, keyBytes & ~ChangeArchiveFormat.AttributedFlag);
+        bool isAttributed = keyBytes >= ChangeArchiveFormat.AttributedFlag;
+        keyBytes &= ~ChangeArchiveFormat.AttributedFlag;
         if (revision < _revision || revision > Header.Revision || version < 0 || keyBytes is 0 or > HardLimits.MaxKeyBytes
             || valueBytes > HardLimits.MaxValueBytes)
         {

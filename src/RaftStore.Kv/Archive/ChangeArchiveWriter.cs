@@ -20,7 +20,7 @@ public static class ChangeArchiveWriter
     /// reader's revision.</param>
     /// <param name="nowMs">The wall clock, in milliseconds since 1970.</param>
     /// <param name="previous">The name of the file that holds the changes before these; empty if there is none.</param>
-    /// <exception cref="RevisionCompactedException">The reader has expired, because it kept compacted changes in memory for too long.</exception>
+    /// <exception cref="RevisionCompactedException">The reader has expired, because the memory of its compacted changes was needed.</exception>
     public static IEnumerable<int> Write(KvReader reader, long after, long nowMs, string previous, IBufferWriter<byte> target)
     {
         (KvView view, VersionStore store, long position) = (reader.View, reader.Store, reader.FindFirstChange(after));

@@ -76,7 +76,6 @@ public sealed class ChangeLogPage
     /// <exception cref="RevisionCompactedException">The reader has expired.</exception>
     public bool Step()
     {
-        _reader.NoteProgress();
         VersionStore store = _reader.Store;
         using StoreLock.LockScope scope = store.EnterRead(_since);
         for (int i = 0; i < VersionStore.ReadBatch; i++, _position--)

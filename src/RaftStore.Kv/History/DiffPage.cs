@@ -70,7 +70,6 @@ public sealed class DiffPage
     /// <exception cref="RevisionCompactedException">The reader has expired.</exception>
     public bool Step()
     {
-        _reader.NoteProgress();
         if (_scans.Peek().VisitBatch(Add) && _scans.Peek().IsOver)
         {
             _scans.Dequeue();

@@ -12,7 +12,6 @@ public sealed class RevertPreview
 
     private const int MaxLeasedKeyBytes = 64 << 10;
 
-    private readonly KvReader _reader;
     private readonly DiffScan _scan;
     private readonly List<byte[]> _leasedKeys = [];
     private int _leasedKeyBytes;
@@ -23,7 +22,8 @@ public sealed class RevertPreview
     public RevertPreview(KvReader reader, ReadOnlyMemory<byte> prefix, long to)
     {
         reader.View.Demand(KeyRange.Prefix(prefix));
-        (_reader, Revision, To) = (reader, reader.View.Revision, to);
+        Revision = reader.View.Revision;
+        To = to;
         _scan = new DiffScan(reader.Store, KeyRange.Prefix(prefix), to, Revision);
     }
 
@@ -62,7 +62,6 @@ public sealed class RevertPreview
     /// <exception cref="RevisionCompactedException">The reader has expired.</exception>
     public bool Step()
     {
-        _reader.NoteProgress();
         _scan.VisitBatch(Add);
         return !_scan.IsOver;
     }

@@ -12,7 +12,6 @@ public sealed class RangeCursor
 
     private readonly VersionStore _store;
     private readonly ChangeId _asOf;
-    private readonly Action? _onProgress;
     private RangeScan _scan;
     private List<(byte[] KeyAndValue, int KeyBytes, VersionMetadata Stamp)>? _sorted;
     private bool _isSortDone;
@@ -21,10 +20,10 @@ public sealed class RangeCursor
     private long _keysLeft;
 
     /// <param name="asOf">The point in history to read at, unless the query specifies a revision.</param>
-    /// <param name="onProgress">A callback that runs before each batch of keys. Reads on the apply thread use no callback.</param>
-    internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf, Action? onProgress = null)
+    internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf)
     {
-        (_store, Query, _onProgress) = (store, query, onProgress);
+        _store = store;
+        Query = query;
         _asOf = query.Revision == 0 ? asOf : new ChangeId(query.Revision, query.LastOrdinal ?? int.MaxValue);
         _scan = BeginScan();
     }
@@ -153,7 +152,6 @@ public sealed class RangeCursor
     {
         for (; !scan.IsOver && _keysLeft > 0; _keysLeft -= VersionStore.ReadBatch)
         {
-            _onProgress?.Invoke();
             if (!scan.VisitBatch(visitor))
             {
                 return false;

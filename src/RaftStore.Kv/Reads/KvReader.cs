@@ -39,13 +39,12 @@ public readonly ref struct KvChangeSpan
 
 /// <summary>A read scope: the keys and history of one <see cref="KvView"/>. The reader pins its versions in memory until it is disposed. The reader returns
 /// copies. Not thread-safe.</summary>
-/// <remarks>A reader that pins compacted versions for too long is expired (<see cref="ReaderKind"/>). An expired reader throws
+/// <remarks>A reader that pins compacted versions expires when their memory is needed (<see cref="ReaderKind"/>). An expired reader throws
 /// <see cref="RevisionCompactedException"/>, and never returns wrong data. The methods throw <see cref="Auth.AccessDeniedException"/> for keys that the view's
 /// account may not read, and <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.</remarks>
 public sealed class KvReader : IDisposable
 {
     private readonly LinkedListNode<KvReader> _registration;
-    private volatile bool _hasProgress;
     private bool _isDisposed;
 
     internal KvReader(KvView view, ReaderKind kind, long firstChange)
@@ -66,9 +65,8 @@ public sealed class KvReader : IDisposable
     /// <summary>Decides how long this reader may pin compacted versions.</summary>
     public ReaderKind Kind { get; }
 
-    /// <summary>The penalty points (strikes) that this reader has received for pinning compacted versions. <see cref="ReaderRegistry"/> expires a reader that
-    /// has collected too many penalty points.</summary>
-    internal int Strikes { get; set; }
+    /// <summary>True if this reader pinned memory that was needed at the last check. It has until the next check to finish.</summary>
+    internal bool WasInTheWay { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
 
@@ -114,7 +112,7 @@ public sealed class KvReader : IDisposable
         }
 
         return query.Revision <= View.Revision
-            ? new RangeCursor(Store, query, ChangeId.EndOf(View.Revision), NoteProgress) : throw new RevisionCompactedException(query.Revision);
+            ? new RangeCursor(Store, query, ChangeId.EndOf(View.Revision)) : throw new RevisionCompactedException(query.Revision);
     }
 
     /// <summary>Executes a transaction that only reads.</summary>
@@ -142,7 +140,6 @@ public sealed class KvReader : IDisposable
     {
         for ((long position, long end) = (FindFirstChange(revision), View.ChangeCount); position < end;)
         {
-            NoteProgress();
             using (Store.EnterRead(ChangeId.EndOf(revision)))
             {
                 for (int cost = 0; position < end && cost < VersionStore.ReadBatch; position++)
@@ -202,16 +199,6 @@ public sealed class KvReader : IDisposable
     {
         _isDisposed = true;
         View.Readers.Remove(_registration);
-    }
-
-    internal void NoteProgress() => _hasProgress = true;
-
-    /// <summary>True if this reader has read anything since the last call.</summary>
-    internal bool TakeProgress()
-    {
-        bool had = _hasProgress;
-        _hasProgress = false;
-        return had;
     }
 
     /// <summary>Finds the first change after a revision, and returns its position in the event log.</summary>

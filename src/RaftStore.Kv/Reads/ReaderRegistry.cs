@@ -3,16 +3,8 @@ namespace RaftStore.Kv.Reads;
 /// <summary>The kind of a <see cref="KvReader"/>. The kind decides how long the reader may pin compacted versions in memory.</summary>
 public enum ReaderKind
 {
-    /// <summary>A reader for a client's request. Such a reader may keep compacted versions in memory, but expires if it stalls for a while or if memory runs
-    /// low.</summary>
+    /// <summary>A reader for a request or a backup. However slow it is, it may pin compacted versions until their memory is needed.</summary>
     Client,
-
-    /// <summary>A reader for the response to a write, which the client cannot ask for again. The reader may pin compacted versions until memory runs
-    /// low.</summary>
-    WriteResponse,
-
-    /// <summary>A backup. The reader may pin compacted versions until memory runs low.</summary>
-    Backup,
 
     /// <summary>An internal reader that never waits for a client. The reader may pin compacted versions indefinitely.</summary>
     Node,
@@ -21,14 +13,6 @@ public enum ReaderKind
 /// <summary>The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.</summary>
 internal sealed class ReaderRegistry
 {
-    /// <summary>A reader expires once it has collected this many penalty points (strikes) in a row. At each periodic check, an idle client reader gets one
-    /// penalty point if it keeps compacted versions in memory.</summary>
-    private const int MaxStrikes = 8;
-
-    /// <summary>The number of penalty points that a reader gets per check while memory is low. While memory is low, even active client and backup readers are
-    /// penalized for keeping compacted versions in memory.</summary>
-    private const int StrikesIfShort = 4;
-
     private readonly LinkedList<KvReader> _open = [];
     private Action? _whenIdle;
 
@@ -81,13 +65,14 @@ internal sealed class ReaderRegistry
             {
                 next = node.Next;
                 KvReader reader = node.Value;
-                bool isIdle = reader.Kind == ReaderKind.Client && !reader.TakeProgress();
-                bool holdsGarbage = reader.Kind != ReaderKind.Node && reader.FirstChange < firstChange;
-                reader.Strikes = holdsGarbage && (isMemoryShort || isIdle) ? reader.Strikes + (isMemoryShort ? StrikesIfShort : 1) : 0;
-                if (reader.Strikes >= MaxStrikes)
+                bool holdsGarbage = reader.Kind == ReaderKind.Client && reader.FirstChange < firstChange;
+                bool isInTheWay = holdsGarbage && isMemoryShort;
+                if (isInTheWay && reader.WasInTheWay)
                 {
                     _open.Remove(node);
                 }
+
+                reader.WasInTheWay = isInTheWay;
             }
         }
     }
@@ -100,7 +85,7 @@ internal sealed class ReaderRegistry
         {
             IsClosed = true;
             _whenIdle = free;
-            foreach (KvReader reader in _open.Where(reader => reader.Kind != ReaderKind.Node).ToArray())
+            foreach (KvReader reader in _open.Where(reader => reader.Kind == ReaderKind.Client).ToArray())
             {
                 _open.Remove(reader);
             }

@@ -283,9 +283,8 @@ public sealed class KvStore : IDisposable
         return false;
     }
 
-    /// <summary>Expires readers that pin compacted versions for too long. Call this method every <see cref="ReaderCheckIntervalMs"/>. An idle client's reader
-    /// may pin compacted versions for two seconds. If memory is low, client and backup readers may pin compacted versions for only half a second.
-    /// Thread-safe.</summary>
+    /// <summary>Expires the clients' readers that pin compacted versions while memory is short, at two checks in a row. Call this method every
+    /// <see cref="ReaderCheckIntervalMs"/>. Thread-safe.</summary>
     public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
 
     /// <summary>Frees the store's memory as soon as all internal readers are disposed. No entry may be applied after this call.</summary>

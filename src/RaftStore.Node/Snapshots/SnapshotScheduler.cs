@@ -96,7 +96,7 @@ internal sealed class SnapshotScheduler(
 
     public override void Register(InputRouter inputs)
     {
-        inputs.Add<StateCaptureInput>(capture => context.Respond(capture.Completion, Capture(ReaderKind.Backup)));
+        inputs.Add<StateCaptureInput>(capture => context.Respond(capture.Completion, Capture(ReaderKind.Client)));
         inputs.Add<SnapshotSavedEvent>(Handle);
         inputs.Add<SnapshotSaveFailedEvent>(Handle);
         inputs.Add<SnapshotNoSpaceEvent>(needs => _incoming = (needs.NeededBytes, context.NowMs + IncomingReserveMs));
@@ -115,7 +115,11 @@ internal sealed class SnapshotScheduler(
         {
             _nextCheckMs = context.NowMs + CheckIntervalMs;
             bool isBurst = (store.Steps - _checkedSteps) * (BurstWindowMs / CheckIntervalMs) > context.Options.SnapshotSteps;
-            (_checkedSteps, _burstEndMs) = (store.Steps, isBurst ? context.NowMs + BurstPauseMs : _burstEndMs);
+            _checkedSteps = store.Steps;
+            if (isBurst)
+            {
+                _burstEndMs = context.NowMs + BurstPauseMs;
+            }
 
             // Entries that are accepted but not yet applied will add to the size of the state.
             long stateBytes = store.SnapshotBytes + context.Core.UnappliedBytes;

@@ -151,7 +151,7 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         ArchiveFile[] repaired = [.. Manifest.Lost.Where(IsInHistory)];
         long after = repaired.Select(file => file.After!.Value).Append(_archived).Min();
         KvReader? reader;
-        using (KvReader? newest = Replica.OpenReader(ReaderKind.Backup, _unarchived))
+        using (KvReader? newest = Replica.OpenReader(continued: _unarchived))
         {
             reader = Keep(newest?.View.Revision >= after ? newest.KeepChangesAfter(after) : null);
         }

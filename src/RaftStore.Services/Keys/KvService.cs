@@ -97,7 +97,7 @@ internal sealed class KvService(
     /// <summary>Deletes a range, and returns the deleted items. The caller must dispose of the outcome.</summary>
     public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCallContext call, KeyRange range)
     {
-        using KvReader? before = Replica.OpenReader(ReaderKind.WriteResponse);
+        using KvReader? before = Replica.OpenReader();
         return WithReader(await WriteAsync(call, new DeleteRangeCommand(range, wantsPrevious: true)), before);
     }
 
@@ -150,7 +150,7 @@ internal sealed class KvService(
 
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
-            using KvReader? before = Replica.OpenReader(ReaderKind.WriteResponse);
+            using KvReader? before = Replica.OpenReader();
             long cost = RequestCost.Estimate(transaction, command.Length);
             ChangeOutcome written = await ProposeAsync(call, command, cost, transaction.Ranges, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
             return Noted(WithReader(written, before));
@@ -250,7 +250,7 @@ internal sealed class KvService(
 
     /// <summary>If parts of the result must still be read from the store (deferred parts), attaches a reader for them.</summary>
     /// <param name="before">A reader that was opened before the command was proposed. The open reader keeps the data in memory until the result has been
-    /// read. The new reader is of the same kind.</param>
+    /// read.</param>
     private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
     {
         if (outcome.Problem is not null || !outcome.Result.HasDeferred)
@@ -258,7 +258,7 @@ internal sealed class KvService(
             return outcome;
         }
 
-        return Replica.OpenReader(before?.Kind ?? ReaderKind.WriteResponse, before) is { } reader
+        return Replica.OpenReader(continued: before) is { } reader
             ? outcome with { Reader = reader } : outcome with { Problem = OutcomeMapper.OfResult(outcome.Result.LimitTo(0)) };
     }
 

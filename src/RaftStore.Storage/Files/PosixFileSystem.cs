@@ -167,7 +167,12 @@ public sealed class PosixFileSystem : IFileSystem
     {
         for (int links = 0; links <= MaxLinks; links++)
         {
-            string parent = Path.GetDirectoryName(path) is { Length: > 0 } given ? given : path.StartsWith('/') ? "/" : ".";
+            string? parent = Path.GetDirectoryName(path);
+            if (string.IsNullOrEmpty(parent))
+            {
+                parent = path.StartsWith('/') ? "/" : ".";
+            }
+
             string directory = Libc.RealPath(parent, buffer: 0) ?? throw Libc.Failure("open", parent);
             string file = Path.Combine(directory, Path.GetFileName(path));
             if (new FileInfo(file).LinkTarget is not { } target)

@@ -156,16 +156,12 @@ public sealed class MemoryRulesTests : IDisposable
             view => Assert.Equal(["z", "k000000", "k000001", "a"], view.ChangesAfter(3).Select(change => Bytes.Text(change.Key))));
     }
 
+    // Defect: a reader expired after two idle seconds, although nobody needed its memory.
     [Theory]
-    [InlineData(ReaderKind.Client, false, false, 8)]
-    [InlineData(ReaderKind.Client, true, false, 0)]
-    [InlineData(ReaderKind.Client, true, true, 2)]
-    [InlineData(ReaderKind.WriteResponse, false, false, 0)]
-    [InlineData(ReaderKind.WriteResponse, false, true, 2)]
-    [InlineData(ReaderKind.Backup, false, false, 0)]
-    [InlineData(ReaderKind.Backup, false, true, 2)]
-    [InlineData(ReaderKind.Node, false, true, 0)]
-    public void Reader_OfACompactedRevision_ExpiresAccordingToItsKind(ReaderKind kind, bool makesProgress, bool isMemoryShort, int lostAtCheck)
+    [InlineData(ReaderKind.Client, false, 0)]
+    [InlineData(ReaderKind.Client, true, 2)]
+    [InlineData(ReaderKind.Node, true, 0)]
+    public void Reader_OfACompactedRevision_ExpiresAccordingToItsKind(ReaderKind kind, bool isMemoryShort, int lostAtCheck)
     {
         Fill(100, valueBytes: 300_000);
         using KvReader reader = _store.OpenReader(kind)!;
@@ -177,7 +173,6 @@ public sealed class MemoryRulesTests : IDisposable
         for (int check = 1; check <= (lostAtCheck == 0 ? 20 : lostAtCheck); check++)
         {
             Assert.True(_store.MemoryBytes > 30_000_000);
-            Assert.True(!makesProgress || reader.Read(new RangeQuery(All) { Limit = 1 }).Items().Any());
             _store.CheckReaders(isMemoryShort);
             _store.Reclaim(int.MaxValue, isMemoryShort);
         }

@@ -10,11 +10,13 @@ namespace RaftStore.Server.Tests.Api;
 /// <summary>Reads of past revisions, and compaction. They need their own server, because compaction affects everybody.</summary>
 public sealed class HistoryTests : IAsyncLifetime
 {
+    private static readonly string LongValue = new('v', 1 << 20);
+
     private TestServer _server = null!;
 
     private HttpClient Client => _server.Client;
 
-    public async ValueTask InitializeAsync() => _server = await TestServer.StartReadyAsync();
+    public async ValueTask InitializeAsync() => _server = await TestServer.StartReadyAsync(("max-memory", "256MiB"));
 
     public async ValueTask DisposeAsync() => await _server.DisposeAsync();
 
@@ -166,29 +168,27 @@ public sealed class HistoryTests : IAsyncLifetime
         Assert.Equal("""{"revision":0,"count":0}""", await Client.GetStringAsync("/v1/kv?prefix=k&revision=0&count_only=true"));
     }
 
+    // Defect: the stream ended after a pause of two seconds.
     [Fact]
-    public async Task Stream_NotReadAndCompactedMeanwhile_EndsWithAnErrorLine()
+    public async Task Stream_PausedAndCompactedMeanwhile_IsWhole()
     {
-        // More than fits into all buffers between the store and a client that does not read.
-        string value = new('v', 1 << 20);
-        for (int i = 0; i < 40; i++)
+        using HttpResponseMessage response = await OpenCompactedStreamAsync();
+        await Eventually.PassAsync(TimeSpan.FromSeconds(3));
+
+        string[] lines = (await response.Content.ReadAsStringAsync()).TrimEnd().Split('\n');
+        Assert.Equal(40, lines.Length);
+    }
+
+    [Fact]
+    public async Task Stream_PausedUntilItsMemoryIsNeeded_EndsWithAnErrorLine()
+    {
+        using HttpResponseMessage response = await OpenCompactedStreamAsync();
+        for (int i = 0; i < 160; i++)
         {
-            await PutAsync($"k{i:D2}", value);
+            await PutAsync("other", LongValue);
         }
 
-        using HttpRequestMessage request = new(HttpMethod.Get,
-            "/v1/kv?prefix=k")
-        { Headers = { Accept = { new MediaTypeWithQualityHeaderValue("application/x-ndjson") } } };
-        using HttpResponseMessage response = await Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-        await Client.DeleteAsync("/v1/kv?prefix=k");
-        long revision = await PutAsync("other", "v");
-        Assert.True((await CompactAsync($$"""{"revision":{{revision}}}""")).IsSuccessStatusCode);
-        await Eventually.HoldsAsync(
-            "the idle client has lost its versions",
-            async () => JsonNode.Parse(await Client.GetStringAsync("/v1/status"))!["memory"]!["parts"]! is var parts
-                && (long)parts["state"]! + (long)parts["history"]! + (long)parts["reclaimable"]! < 10 << 20);
-
-        string[] lines = (await response.Content.ReadAsStringAsync()).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        string[] lines = (await response.Content.ReadAsStringAsync()).TrimEnd().Split('\n');
         Assert.InRange(lines.Length, 2, 40);
         Assert.Equal(1 << 20, Convert.FromBase64String((string)JsonNode.Parse(lines[0])!["value"]!).Length);
         JsonNode error = JsonNode.Parse(lines[^1])!["error"]!;
@@ -215,10 +215,29 @@ public sealed class HistoryTests : IAsyncLifetime
 
     private async Task<string> StreamAsync(string target)
     {
-        using HttpRequestMessage request = new(HttpMethod.Get,
-            target)
-        { Headers = { Accept = { new MediaTypeWithQualityHeaderValue("application/x-ndjson") } } };
-        using HttpResponseMessage response = await Client.SendAsync(request);
+        using HttpResponseMessage response = await OpenStreamAsync(target);
         return await response.Content.ReadAsStringAsync();
+    }
+
+    private async Task<HttpResponseMessage> OpenStreamAsync(string target)
+    {
+        using HttpRequestMessage request = new(HttpMethod.Get, target);
+        request.Headers.Accept.Add(new MediaTypeWithQualityHeaderValue("application/x-ndjson"));
+        return await Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+    }
+
+    /// <summary>Begins a list that is longer than all buffers between the store and a client, and then deletes and compacts its keys.</summary>
+    private async Task<HttpResponseMessage> OpenCompactedStreamAsync()
+    {
+        for (int i = 0; i < 40; i++)
+        {
+            await PutAsync($"k{i:D2}", LongValue);
+        }
+
+        HttpResponseMessage response = await OpenStreamAsync("/v1/kv?prefix=k");
+        await Client.DeleteAsync("/v1/kv?prefix=k");
+        long revision = await PutAsync("other", "v");
+        Assert.True((await CompactAsync($$"""{"revision":{{revision}}}""")).IsSuccessStatusCode);
+        return response;
     }
 }

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.IO.Compression;
 using RaftStore.Backup.EtcdFiles;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Store;
 using RaftStore.Node;
@@ -90,7 +89,7 @@ public sealed class EtcdFileFuzzTests
         store.Apply(2, clusterTimeMs: 0, PutCommand.Encode("a"u8, "3"u8));
         store.Publish();
         Configuration members = new([new Member(N1, "n1", "127.0.0.1:7501", "")]);
-        using CapturedState captured = new(store.Current.OpenReader(ReaderKind.Backup), new SnapshotMetadata(new EntryId(2, 1), 0, members, 0), default);
+        using CapturedState captured = new(store.Current.OpenReader(), new SnapshotMetadata(new EntryId(2, 1), 0, members, 0), default);
         using MemoryStream file = new();
         await EtcdSnapshotWriter.WriteAsync(captured, new ClusterId(1), piece => file.WriteAsync(piece).AsTask(), CancellationToken.None);
         return file.ToArray();

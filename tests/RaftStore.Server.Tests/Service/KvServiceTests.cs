@@ -2,7 +2,6 @@ using System.Text;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -32,21 +31,6 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal("1"u8.ToArray(), item.Value.ToArray());
         Assert.Equal(ProblemType.ConditionFailed,
             (await _store.WriteAsync(Call, new PutCommand(key, "2"u8, new KvCondition(KvConditionKind.NotExists, 0)))).Problem?.Type);
-    }
-
-    // Defect: the reader expired after two idle seconds, and nobody received the deleted values.
-    [Fact]
-    public async Task Delete_WithLongPreviousValues_KeepsThemForAClientThatPauses()
-    {
-        string prefix = OneNode.Key();
-        for (int i = 0; i < 70; i++)
-        {
-            await _store.WriteAsync(Call, new PutCommand(Encoding.UTF8.GetBytes($"{prefix}/{i}"), new byte[1000]));
-        }
-
-        using ChangeOutcome deleted = await _store.DeleteWithPreviousAsync(Call, KeyRange.Prefix(Encoding.UTF8.GetBytes($"{prefix}/")));
-
-        Assert.Equal(ReaderKind.WriteResponse, deleted.Reader?.Kind);
     }
 
     [Fact]

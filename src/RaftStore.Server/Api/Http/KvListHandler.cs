@@ -126,7 +126,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         return null;
     }
 
-    /// <summary>Streams the whole range at one revision. If the revision is compacted during the stream, the last line reports the error.</summary>
+    /// <summary>Streams the whole range at one revision. If the reader expires during the stream, the last line reports the error.</summary>
     private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
     {
         bool isHead = HttpMethods.IsHead(context.Request.Method);

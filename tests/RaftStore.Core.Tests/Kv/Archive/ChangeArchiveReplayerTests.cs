@@ -321,7 +321,7 @@ public sealed class ChangeArchiveReplayerTests
         SortedDictionary<long, string[]> expected = new() { [1] = [] };
         Dictionary<long, UInt128> tables = [];
         List<byte[]> lists = [];
-        using KvReader unarchived = store.OpenReader(ReaderKind.Backup)!;
+        using KvReader unarchived = store.OpenReader()!;
         foreach (Step step in log.Append(new Step([], After: NodeEvent.Snapshot)))
         {
             step.ApplyTo(store);
@@ -329,7 +329,7 @@ public sealed class ChangeArchiveReplayerTests
             tables.TryAdd(store.Current.Revision, Tables(store.Current));
             if (step.After == NodeEvent.Snapshot)
             {
-                using KvReader reader = store.OpenReader(ReaderKind.Backup, unarchived)!;
+                using KvReader reader = store.OpenReader(continued: unarchived)!;
                 lists.Add(Write(reader, Math.Max(1, archived - 1)));
                 archived = store.Current.Revision;
             }

@@ -29,7 +29,7 @@ public sealed class StateExporterTests
         Apply(store, 0, new SetClockCommand(StartMs).Encode().Span);
         for (int round = 0; round < 40; round++)
         {
-            using KvReader reader = store.Current.OpenReader(ReaderKind.Backup);
+            using KvReader reader = store.Current.OpenReader();
             (KvStore imported, KvSnapshotInfo facts) = Copy(reader, Change);
             using (imported)
             {
@@ -65,7 +65,7 @@ public sealed class StateExporterTests
             }
         }
 
-        using KvReader reader = store.Current.OpenReader(ReaderKind.Backup);
+        using KvReader reader = store.Current.OpenReader();
         store.Reclaim(2900, isMemoryShort: true);
         state.Versions.Moved += (_, _, _) => moves++;
         using KvStore imported = Copy(reader, () => store.Reclaim(60, isMemoryShort: true)).Store;

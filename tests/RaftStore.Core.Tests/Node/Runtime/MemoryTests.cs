@@ -31,7 +31,7 @@ public sealed class MemoryTests
     }
 
     [Theory]
-    [InlineData(ReaderKind.Backup)]
+    [InlineData(ReaderKind.Client)]
     [InlineData(ReaderKind.Node)]
     public void Writes_WhileAReaderFillsTheMemory_WaitAndAreNotRefused(ReaderKind kind)
     {
@@ -47,7 +47,7 @@ public sealed class MemoryTests
             Assert.InRange(node.Replica.StoreMemoryBytes, 0, (4 << 20) + (2 * Value.Length));
             if (!write.IsCompleted)
             {
-                // The backup has lost its versions by now. The node's own snapshot must end first.
+                // A client has lost its versions by now. The node's own snapshot must end first.
                 Assert.Equal(ReaderKind.Node, kind);
                 reader.Dispose();
             }
