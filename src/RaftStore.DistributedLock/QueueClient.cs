@@ -130,8 +130,8 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
             // The lock's token is the revision that created its key. All keys that existed just before are ahead of it.
             long position = claim.Fence.Token;
             string key = string.Create(CultureInfo.InvariantCulture, $"{name}/{claim.Lease:x}");
-            long ahead = await client.CountAsync(rule.Conflicts, new ListOptions { Revision = position - 1 }, caller).ConfigureAwait(false);
-            bool isAdmitted = ahead < rule.Limit || await WaitAsync(rule, key, position, claim, expiry, caller).ConfigureAwait(false);
+            bool wasFree = await WasFreeAsync(rule, position - 1, caller).ConfigureAwait(false);
+            bool isAdmitted = wasFree || await WaitAsync(rule, key, position, claim, expiry, caller).ConfigureAwait(false);
             if (isAdmitted && !claim.Lost.IsCancellationRequested)
             {
                 ticket = new QueueTicket(claim, position);
@@ -145,6 +145,20 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
             {
                 await LeaveAsync(claim.DisposeAsync().AsTask()).ConfigureAwait(false);
             }
+        }
+    }
+
+    /// <returns>False also if the revision has been compacted. The caller then keeps its place, and the watch decides.</returns>
+    private async Task<bool> WasFreeAsync(QueueRule rule, long revision, CancellationToken caller)
+    {
+        try
+        {
+            long ahead = await client.CountAsync(rule.Conflicts, new ListOptions { Revision = revision }, caller).ConfigureAwait(false);
+            return ahead < rule.Limit;
+        }
+        catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted)
+        {
+            return false;
         }
     }
 

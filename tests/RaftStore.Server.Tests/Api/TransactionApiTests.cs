@@ -187,13 +187,18 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         long revision = await node.PutAsync(key, "1");
         long before = await AppliedIndexAsync();
 
-        JsonObject response = await TransactAsync($$$"""
-            {"encoding":"utf8","compare":[{"key":"{{{key}}}","target":"exists","op":"=","value":true}],"success":[{"get":{"key":"{{{key}}}"}}]}
-            """);
+        for (int i = 0; i < 100; i++)
+        {
+            JsonObject response = await TransactAsync($$$"""
+                {"encoding":"utf8","compare":[{"key":"{{{key}}}","target":"exists","op":"=","value":true}],"success":[{"get":{"key":"{{{key}}}"}}]}
+                """);
 
-        Assert.Equal((true, revision), ((bool)response["succeeded"]!, (long)response["revision"]!));
-        Assert.Equal(["1"], ValuesOf(response["responses"]![0]!["get"]!["items"]!));
-        Assert.Equal(before, await AppliedIndexAsync());
+            Assert.Equal((true, revision), ((bool)response["succeeded"]!, (long)response["revision"]!));
+            Assert.Equal(["1"], ValuesOf(response["responses"]![0]!["get"]!["items"]!));
+        }
+
+        // The status may lag behind the put, and the node appends entries of its own.
+        Assert.InRange(await AppliedIndexAsync() - before, 0, 50);
     }
 
     [Theory]

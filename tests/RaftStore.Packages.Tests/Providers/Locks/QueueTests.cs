@@ -138,6 +138,19 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
     }
 
     [Fact]
+    public async Task Caller_CompactionWhileItJoins_KeepsItsPlace()
+    {
+        IRaftStoreClient client = DispatchProxy.Create<IRaftStoreClient, CountingClient>();
+        CountingClient counting = (CountingClient)client;
+        counting.Inner = node.Client;
+        counting.CompactedMethod = nameof(client.CountAsync);
+
+        await using IDistributedSynchronizationHandle held = await Provider(client).AcquireSemaphoreAsync("pool", 1, Eventually.Deadline);
+
+        Assert.Equal(1, counting.Count(nameof(client.CountAsync)));
+    }
+
+    [Fact]
     public async Task Semaphore_WhileThePrefixIsFull_RefusesNewCallersAndServesItsWaiters()
     {
         IDistributedSemaphore pool = Provider().CreateSemaphore("pool", 1);
@@ -271,11 +284,18 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
 
         public IRaftStoreClient? Inner { get; set; }
 
+        public string? CompactedMethod { get; set; }
+
         public int Count(string method) => _calls.Count(call => call == method);
 
         protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
         {
             _calls.Enqueue(targetMethod!.Name);
+            if (targetMethod.Name == CompactedMethod)
+            {
+                throw new RaftStoreException(RaftStoreErrorCode.Compacted, WriteOutcome.NotApplied, "compacted");
+            }
+
             return targetMethod.Invoke(Inner, args);
         }
     }
