@@ -20,7 +20,7 @@ string connectionString = args[0];
 using IHost first = await StartAsync(), second = await StartAsync();
 IRaftStoreClient store = Get<IRaftStoreClient>(first);
 
-await Concurrently.RunAsync(10, _ => store.UpdateAsync("visits", Json.Default.Int32, n => n + 1, ct));
+await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => store.UpdateAsync("visits", Json.Default.Int32, n => n + 1, ct)));
 Check("updates", (await store.GetAsync("visits", Json.Default.Int32, ct))?.Value == 10);
 
 await using (var held = await store.Locks.AcquireAsync("job", ct))
