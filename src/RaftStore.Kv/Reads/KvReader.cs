@@ -66,7 +66,7 @@ public sealed class KvReader : IDisposable
     public ReaderKind Kind { get; }
 
     /// <summary>True if this reader pinned memory that was needed at the last check. It has until the next check to finish.</summary>
-    internal bool WasInTheWay { get; set; }
+    internal bool IsMarkedForExpiry { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
 

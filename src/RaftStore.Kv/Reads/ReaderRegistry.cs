@@ -66,13 +66,13 @@ internal sealed class ReaderRegistry
                 next = node.Next;
                 KvReader reader = node.Value;
                 bool holdsGarbage = reader.Kind == ReaderKind.Client && reader.FirstChange < firstChange;
-                bool isInTheWay = holdsGarbage && isMemoryShort;
-                if (isInTheWay && reader.WasInTheWay)
+                bool pinsNeededMemory = holdsGarbage && isMemoryShort;
+                if (pinsNeededMemory && reader.IsMarkedForExpiry)
                 {
                     _open.Remove(node);
                 }
 
-                reader.WasInTheWay = isInTheWay;
+                reader.IsMarkedForExpiry = pinsNeededMemory;
             }
         }
     }
