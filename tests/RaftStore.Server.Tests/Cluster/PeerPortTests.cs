@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.Sockets;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -21,9 +22,6 @@ public sealed class PeerPortTests
         {
             TestNode node = cluster.Nodes[(int)target - 1];
             using RawPeerConnection nonMember = await RawPeerConnection.ConnectAsync(node, target, id, 77, "nobody", RawPeerConnection.Control);
-            uint other = (target % 3) + 1;
-            using RawPeerConnection impostor =
-                await RawPeerConnection.ConnectAsync(node, target, id, other, $"n{other}", RawPeerConnection.Control, cluster.Nodes[(int)other - 1].PeerPort);
             foreach (long named in (long[])[HighestTerm, term + 1, term])
             {
                 await nonMember.SendAsync(VoteRequest, named, 1L << 50, term);
@@ -31,8 +29,23 @@ public sealed class PeerPortTests
                 await nonMember.SendAsync(TimeoutNow, named);
             }
 
-            await impostor.SendAsync(VoteRequest, HighestTerm, 1L << 50, term);
-            await impostor.SendAsync(Heartbeat, HighestTerm, 0, 1, -1, 0, 0);
+            // The real member reconnects, which closes the impostor's connection. If that comes first, the impostor tries again.
+            uint other = (target % 3) + 1;
+            await Eventually.HoldsAsync("the impostor has sent its messages", async () =>
+            {
+                using RawPeerConnection impostor = await RawPeerConnection.ConnectAsync(
+                    node, target, id, other, $"n{other}", RawPeerConnection.Control, cluster.Nodes[(int)other - 1].PeerPort);
+                try
+                {
+                    await impostor.SendAsync(VoteRequest, HighestTerm, 1L << 50, term);
+                    await impostor.SendAsync(Heartbeat, HighestTerm, 0, 1, -1, 0, 0);
+                    return true;
+                }
+                catch (SocketException)
+                {
+                    return false;
+                }
+            });
         }
 
         for (int i = 0; i < 30; i++)
