@@ -20,6 +20,12 @@ internal static class TerminalEscaper
 
     private static string Write(ReadOnlySpan<byte> bytes, bool keepsLines)
     {
+        // Most keys need no escapes, and decoding each of their characters would take most of a long list's time.
+        if (!bytes.ContainsAnyExceptInRange((byte)' ', (byte)'~') && !bytes.Contains((byte)'\\'))
+        {
+            return Encoding.ASCII.GetString(bytes);
+        }
+
         var text = new StringBuilder(bytes.Length);
         while (!bytes.IsEmpty)
         {
