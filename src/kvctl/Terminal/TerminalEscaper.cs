@@ -20,7 +20,7 @@ internal static class TerminalEscaper
 
     private static string Write(ReadOnlySpan<byte> bytes, bool keepsLines)
     {
-        // Most keys need no escapes, and decoding each of their characters would take most of a long list's time.
+        // Most keys need no escapes, and decoding each of their characters would slow a long list.
         if (!bytes.ContainsAnyExceptInRange((byte)' ', (byte)'~') && !bytes.Contains((byte)'\\'))
         {
             return Encoding.ASCII.GetString(bytes);
