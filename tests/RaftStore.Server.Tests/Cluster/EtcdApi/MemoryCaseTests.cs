@@ -43,11 +43,13 @@ public sealed class MemoryCaseTests : IDisposable
         Assert.Equal(keys, (await etcd.ListAsync("k/")).Kvs!.Count);
 
         // A full store keeps no history, so the list's revision is gone at once.
-        Task<(int Code, string Output)> listed =
-            ServerProcess.KvctlAsync("list", "k/", "--keys-only", "--timeout", "50s", "--endpoints", follower.ClientAddress);
-        await _cluster.HoldsAsync("kvctl has listed", async () => await etcd.PutAsync(Text(KeyOf(0, 202)), new string('v', 32)) > 0 && listed.IsCompleted);
-        string[] lines = (await listed).Output.Split('\n');
-        Assert.True((await listed).Code == 0, Array.Find(lines, line => !line.StartsWith("k/")));
+        using ServerProcess list = ServerProcess.StartProgram(
+            [ServerProgram.DotnetPath, ServerProgram.KvctlPath, "list", "k/", "--keys-only", "--timeout", "50s", "--endpoints", follower.ClientAddress]);
+        await _cluster.HoldsAsync("kvctl has listed",
+            async () => await etcd.PutAsync(Text(KeyOf(0, 202)), new string('v', 32)) > 0 && list.HasExited, Eventually.Deadline * 5);
+        int code = await list.ExitCodeAsync();
+        string[] lines = list.Output.Split('\n');
+        Assert.True(code == 0, Array.Find(lines, line => !line.StartsWith("k/")));
         Assert.Equal(keys, lines.Length);
 
         DeleteRangeResponse deleted = await etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") });
