@@ -130,8 +130,8 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
             // The lock's token is the revision that created its key. All keys that existed just before are ahead of it.
             long position = claim.Fence.Token;
             string key = string.Create(CultureInfo.InvariantCulture, $"{name}/{claim.Lease:x}");
-            bool wasFree = await WasFreeAsync(rule, position - 1, caller).ConfigureAwait(false);
-            bool isAdmitted = wasFree || await WaitAsync(rule, key, position, claim, expiry, caller).ConfigureAwait(false);
+            bool isFree = await IsFreeAsync(rule, key, position, caller).ConfigureAwait(false);
+            bool isAdmitted = isFree || await WaitAsync(rule, key, position, claim, expiry, caller).ConfigureAwait(false);
             if (isAdmitted && !claim.Lost.IsCancellationRequested)
             {
                 ticket = new QueueTicket(claim, position);
@@ -148,17 +148,18 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
         }
     }
 
-    /// <returns>False also if the revision has been compacted. The caller then keeps its place, and the watch decides.</returns>
-    private async Task<bool> WasFreeAsync(QueueRule rule, long revision, CancellationToken caller)
+    private async Task<bool> IsFreeAsync(QueueRule rule, string key, long position, CancellationToken caller)
     {
         try
         {
-            long ahead = await client.CountAsync(rule.Conflicts, new ListOptions { Revision = revision }, caller).ConfigureAwait(false);
+            long ahead = await client.CountAsync(rule.Conflicts, new ListOptions { Revision = position - 1 }, caller).ConfigureAwait(false);
             return ahead < rule.Limit;
         }
         catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted)
         {
-            return false;
+            // The present keys tell the same, unless the caller's own is gone, as after a restore.
+            ListResult queue = await client.ListAsync(KeyRange.Prefix(rule.Queue), caller).ConfigureAwait(false);
+            return queue.Entries.Any(entry => entry.Key == key) && queue.Entries.Count(entry => rule.IsAhead(entry, position)) < rule.Limit;
         }
     }
 

@@ -34,6 +34,11 @@ internal static class LockCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
+            if (session.Parsed.GetValue(program) is ["", ..])
+            {
+                throw new UsageException("COMMAND is empty; name a program after --");
+            }
+
             await using ILockHandle? held = await AcquireAsync(session, name.GetValue(session), value: null, ttl, wait, cancellationToken);
             if (held is null)
             {
@@ -136,6 +141,8 @@ internal static class LockCommand
     private static async Task<int> RunAsync(
         Session session, ILockHandle held, TimeSpan ttl, string file, string[] arguments, CancellationToken cancellationToken)
     {
+        // By default a hangup would end only kvctl, and the command would run on without the lock.
+        using var ignoreHangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
         try
         {
             using Process process = Process.Start(new ProcessStartInfo(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } })!;

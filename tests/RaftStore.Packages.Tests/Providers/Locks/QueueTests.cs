@@ -145,7 +145,7 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         counting.Inner = node.Client;
         counting.CompactedMethod = nameof(client.CountAsync);
 
-        await using IDistributedSynchronizationHandle held = await Provider(client).AcquireSemaphoreAsync("pool", 1, Eventually.Deadline);
+        await using IDistributedSynchronizationHandle held = await Provider(client).AcquireSemaphoreAsync("pool", 1, TimeSpan.FromTicks(1));
 
         Assert.Equal(1, counting.Count(nameof(client.CountAsync)));
     }

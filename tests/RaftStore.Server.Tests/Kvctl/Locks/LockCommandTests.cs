@@ -7,6 +7,8 @@ namespace RaftStore.Kvctl.Tests.Locks;
 /// <summary><c>kvctl lock</c>.</summary>
 public sealed class LockCommandTests
 {
+    private static readonly Reply Granted = Reply.Json(200, """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}""");
+
     [Theory]
     [InlineData("exit 7", 7)]
     [InlineData("test \"$RAFTSTORE_FENCE\" = my%20job=9", 0)]
@@ -49,13 +51,32 @@ public sealed class LockCommandTests
     [Fact]
     public async Task Lock_CommandMissing_ExitsWith127AndReleasesTheLock()
     {
-        using var server = new ScriptedServer(
-            _ => Reply.Json(200, """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}"""));
+        using var server = new ScriptedServer(Granted);
 
         Shell.Ran ran = await RunAsync(server, "lock", "job", "--", "/no/such/program");
 
         ran.AssertReports(127, "/no/such/program");
         Assert.Equal("DELETE", server.Requests[^1].Method);
+    }
+
+    [Fact]
+    public async Task Lock_Hangup_KeepsTheLockUntilTheCommandEnds()
+    {
+        using var server = new ScriptedServer(Granted);
+
+        (int code, _) = await ServerProcess.KvctlAsync(
+            "--endpoints", server.Endpoint.ToString(), "lock", "job", "--ttl", "1h", "--", "sh", "-c", "kill -HUP $PPID; sleep 1; exit 7");
+
+        Assert.Equal(7, code);
+        Assert.Equal("DELETE", server.Requests[^1].Method);
+    }
+
+    [Fact]
+    public async Task Lock_EmptyCommand_IsAUsageError()
+    {
+        using var server = new ScriptedServer(Granted);
+
+        (await RunAsync(server, "lock", "job", "--", "")).AssertReports(2, "COMMAND is empty");
     }
 
     // Defects: a job that the shell had started, or one that ignored SIGTERM, ran on beside the next holder's.
