@@ -9,28 +9,26 @@ namespace RaftStore.Kv.Tests;
 
 public sealed class KvStoreRetentionTests
 {
-    private long _index;
-
     [Fact]
     public void History_ReachesItsAge_IsDropped()
     {
         KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 1_000, MinHistoryRevisions = 1 });
-        Apply(store, 0, PutCommand.Encode("a"u8, "1"u8));
-        Apply(store, 100, PutCommand.Encode("a"u8, "2"u8));
-        Apply(store, 200, PutCommand.Encode("a"u8, "3"u8));
-        Apply(store, 999, []);
+        store.ApplyNext(PutCommand.Encode("a"u8, "1"u8));
+        store.ApplyNext(PutCommand.Encode("a"u8, "2"u8), 100);
+        store.ApplyNext(PutCommand.Encode("a"u8, "3"u8), 200);
+        store.ApplyNext([], 999);
         Assert.Equal(0, store.Current.CompactedRevision);
 
         // Revision 1 ended at 0 ms, revision 2 at 100 ms, revision 3 at 200 ms, and revision 4 has not ended.
-        Apply(store, 1_000, []);
+        store.ApplyNext([], 1_000);
         Assert.Equal(2, store.Current.CompactedRevision);
         Assert.True(store.Current.TryGet("a"u8, 2, out _));
-        Apply(store, 1_100, []);
+        store.ApplyNext([], 1_100);
         Assert.Equal(3, store.Current.CompactedRevision);
         Assert.Throws<ArgumentOutOfRangeException>(() => store.Current.TryGet("a"u8, 2, out _));
         Assert.True(store.Current.TryGet("a"u8, 3, out KvItem item));
         Assert.Equal("2", Bytes.Text(item.Value));
-        Apply(store, 100_000, []);
+        store.ApplyNext([], 100_000);
         Assert.Equal(3, store.Current.CompactedRevision);
     }
 
@@ -40,12 +38,12 @@ public sealed class KvStoreRetentionTests
         KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 0, MinHistoryRevisions = 1_000 });
         for (int i = 1; i <= 1_001; i++)
         {
-            Apply(store, i, PutCommand.Encode("a"u8, "v"u8));
+            store.ApplyNext(PutCommand.Encode("a"u8, "v"u8), i);
         }
 
         Assert.Equal(2, store.Current.CompactedRevision);
         Assert.True(store.Current.TryGet("a"u8, 2, out _));
-        Apply(store, 5_000_000, []);
+        store.ApplyNext([], 5_000_000);
         Assert.Equal(2, store.Current.CompactedRevision);
     }
 
@@ -57,7 +55,7 @@ public sealed class KvStoreRetentionTests
         KvStore store = new(state);
         for (int i = 0; i < 100; i++)
         {
-            Apply(store, 0, PutCommand.Encode("a"u8, new byte[ValueBytes]));
+            store.ApplyNext(PutCommand.Encode("a"u8, new byte[ValueBytes]));
             Assert.True(state.HistoryBytes <= 10_000);
         }
 
@@ -71,11 +69,11 @@ public sealed class KvStoreRetentionTests
     public void Tombstone_AtCompactedRevision_IsDropped()
     {
         KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 0, MinHistoryRevisions = 1 });
-        Apply(store, 0, PutCommand.Encode("a"u8, "1"u8));
-        Apply(store, 0, DeleteCommand.Encode("a"u8));
+        store.ApplyNext(PutCommand.Encode("a"u8, "1"u8));
+        store.ApplyNext(DeleteCommand.Encode("a"u8));
         KvView before = store.Current;
         Assert.Equal((2, 1), (before.CompactedRevision, before.Summary.EntryCount));
-        Apply(store, 0, PutCommand.Encode("b"u8, "1"u8));
+        store.ApplyNext(PutCommand.Encode("b"u8, "1"u8));
         KvView after = store.Current;
         Assert.Equal((3, 1), (after.CompactedRevision, after.Summary.EntryCount));
         Assert.False(after.TryGet("a"u8, 3, out _));
@@ -94,17 +92,17 @@ public sealed class KvStoreRetentionTests
         KvStore store = new(state);
         for (int i = 0; i < 3_000; i++)
         {
-            Apply(store, 0, PutCommand.Encode(Bytes.Numbered("k", i % 10), "v"u8));
+            store.ApplyNext(PutCommand.Encode(Bytes.Numbered("k", i % 10), "v"u8));
         }
 
         Assert.Equal(3_000, EventCount(state));
-        Apply(store, 2_000, []);
+        store.ApplyNext([], 2_000);
 
         // The ten events that created the keys cost almost nothing.
         Assert.Equal((3_000 - Window - 11, Window + 12), (EventCount(state), store.Current.CompactedRevision));
-        Apply(store, 2_000, PutCommand.Encode("x"u8, "v"u8));
+        store.ApplyNext(PutCommand.Encode("x"u8, "v"u8), 2_000);
         Assert.Equal(Window + 14, store.Current.CompactedRevision);
-        Apply(store, 2_003, []);
+        store.ApplyNext([], 2_003);
         Assert.Equal(Window + 14 + (3 * KvState.TrimsPerMs) + 1, store.Current.CompactedRevision);
         Assert.Equal(CompactionBlocker.Entries, store.CompactionBlocker);
     }
@@ -116,11 +114,11 @@ public sealed class KvStoreRetentionTests
         KvStore store = new(state);
         for (int i = 0; i < 50; i++)
         {
-            Apply(store, 0, PutCommand.Encode(Bytes.Numbered("k", i), "v"u8));
+            store.ApplyNext(PutCommand.Encode(Bytes.Numbered("k", i), "v"u8));
         }
 
-        Apply(store, 0, DeleteRangeCommand.Encode(KeyRange.From(default)));
-        Apply(store, 0, CompactCommand.Encode(52));
+        store.ApplyNext(DeleteRangeCommand.Encode(KeyRange.From(default)));
+        store.ApplyNext(CompactCommand.Encode(52));
 
         // An entry may drop sixteen events that created a key, or one other.
         Assert.Equal((84, 52, 50), (EventCount(state), store.Current.CompactedRevision, state.Totals.Keys));
@@ -131,8 +129,8 @@ public sealed class KvStoreRetentionTests
         Assert.Equal((0, 0), (state.Totals.Keys, store.Current.StoredBytes));
 
         // A put drops two: its own share and the spare one.
-        Apply(store, 0, PutCommand.Encode("x"u8, "v"u8));
-        Apply(store, 0, CompactCommand.Encode(53));
+        store.ApplyNext(PutCommand.Encode("x"u8, "v"u8));
+        store.ApplyNext(CompactCommand.Encode(53));
         Assert.Equal((1, (47 * 16) - 14), (EventCount(state), state.OwedTrims));
         ApplyEmpty(store, 46);
         Assert.True(store.HasBacklog());
@@ -148,12 +146,11 @@ public sealed class KvStoreRetentionTests
         KvStore store = new(state);
         for (int i = 1; i <= 20; i++)
         {
-            Apply(store, 0, PutCommand.Encode(Bytes.Of(i % 2 == 0 ? "even" : "odd"), Bytes.Numbered("v", i)));
+            store.ApplyNext(PutCommand.Encode(Bytes.Of(i % 2 == 0 ? "even" : "odd"), Bytes.Numbered("v", i)));
         }
 
         using KvReader before = store.OpenReader()!;
-        KvResult result = store.Apply(++_index, 0, CompactCommand.Encode(16));
-        store.Publish();
+        KvResult result = store.ApplyNext(CompactCommand.Encode(16));
         Assert.Equal(new KvResult(KvStatus.Done, 21, 0, 0, null), result);
         KvView after = store.Current;
         Assert.Equal((16, 21, 4), (after.CompactedRevision, after.Revision, state.DroppedRevision));
@@ -195,13 +192,12 @@ public sealed class KvStoreRetentionTests
         for (int target = 2; target <= 6; target++)
         {
             KvStore store = new();
-            _index = 0;
-            Apply(store, 0, PutCommand.Encode("a"u8, "1"u8));
-            Apply(store, 0, PutCommand.Encode("a"u8, "2"u8));
-            Apply(store, 0, DeleteCommand.Encode("a"u8));
-            Apply(store, 0, PutCommand.Encode("a"u8, "4"u8));
-            Apply(store, 0, DeleteCommand.Encode("a"u8));
-            Apply(store, 0, CompactCommand.Encode(target));
+            store.ApplyNext(PutCommand.Encode("a"u8, "1"u8));
+            store.ApplyNext(PutCommand.Encode("a"u8, "2"u8));
+            store.ApplyNext(DeleteCommand.Encode("a"u8));
+            store.ApplyNext(PutCommand.Encode("a"u8, "4"u8));
+            store.ApplyNext(DeleteCommand.Encode("a"u8));
+            store.ApplyNext(CompactCommand.Encode(target));
             ApplyEmpty(store, 5);
             Assert.False(store.HasBacklog());
             KvView view = store.Current;
@@ -221,36 +217,29 @@ public sealed class KvStoreRetentionTests
     public void Compact_PastOrFutureRevision_ChangesNothing()
     {
         KvStore store = new();
-        Assert.Equal(KvStatus.Done, store.Apply(++_index, 0, CompactCommand.Encode(0)).Status);
-        Assert.Equal(KvStatus.AlreadyCompacted, store.Apply(++_index, 0, CompactCommand.Encode(0)).Status);
-        Assert.Equal(KvStatus.FutureRevision, store.Apply(++_index, 0, CompactCommand.Encode(2)).Status);
+        Assert.Equal(KvStatus.Done, store.ApplyNext(CompactCommand.Encode(0)).Status);
+        Assert.Equal(KvStatus.AlreadyCompacted, store.ApplyNext(CompactCommand.Encode(0)).Status);
+        Assert.Equal(KvStatus.FutureRevision, store.ApplyNext(CompactCommand.Encode(2)).Status);
         for (int i = 0; i < 5; i++)
         {
-            Apply(store, 0, PutCommand.Encode("a"u8, "v"u8));
+            store.ApplyNext(PutCommand.Encode("a"u8, "v"u8));
         }
 
-        Apply(store, 0, CompactCommand.Encode(5));
+        store.ApplyNext(CompactCommand.Encode(5));
         ApplyEmpty(store, 5);
-        Assert.Equal(new KvResult(KvStatus.AlreadyCompacted, 6, 0, 0, null), store.Apply(++_index, 0, CompactCommand.Encode(5)));
-        Assert.Equal(KvStatus.AlreadyCompacted, store.Apply(++_index, 0, CompactCommand.Encode(4)).Status);
-        Assert.Equal(new KvResult(KvStatus.FutureRevision, 6, 0, 0, null), store.Apply(++_index, 0, CompactCommand.Encode(7)));
-        store.Publish();
+        Assert.Equal(new KvResult(KvStatus.AlreadyCompacted, 6, 0, 0, null), store.ApplyNext(CompactCommand.Encode(5)));
+        Assert.Equal(KvStatus.AlreadyCompacted, store.ApplyNext(CompactCommand.Encode(4)).Status);
+        Assert.Equal(new KvResult(KvStatus.FutureRevision, 6, 0, 0, null), store.ApplyNext(CompactCommand.Encode(7)));
         Assert.Equal((5, 6, 4), (store.Current.CompactedRevision, store.Current.Revision, store.Current.StoredBytes));
-        Assert.Equal(KvStatus.Done, store.Apply(++_index, 0, CompactCommand.Encode(6)).Status);
+        Assert.Equal(KvStatus.Done, store.ApplyNext(CompactCommand.Encode(6)).Status);
     }
 
-    private void ApplyEmpty(KvStore store, int entries)
+    private static void ApplyEmpty(KvStore store, int entries)
     {
         for (int i = 0; i < entries; i++)
         {
-            Apply(store, store.Current.ClusterTimeMs, []);
+            store.ApplyNext([], store.Current.ClusterTimeMs);
         }
-    }
-
-    private void Apply(KvStore store, long clusterTimeMs, byte[] command)
-    {
-        store.Apply(++_index, clusterTimeMs, command);
-        store.Publish();
     }
 
     private static long EventCount(KvState state) => state.Versions.Events.End - state.Versions.FindEventAfter(ChangeId.EndOf(state.DroppedRevision));

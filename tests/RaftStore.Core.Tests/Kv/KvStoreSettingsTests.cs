@@ -1,8 +1,7 @@
-using System.Buffers;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
-using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Store;
+using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
 
@@ -52,11 +51,7 @@ public sealed class KvStoreSettingsTests
     public void Snapshot_ChangedSettings_IncludesThem()
     {
         Change([.. KvSetting.All.Select(setting => (setting.Name, setting.Min))]);
-        ArrayBufferWriter<byte> bytes = new();
-        _store.Current.WriteSnapshot(bytes);
-        KvSnapshotLoader loader = new();
-        loader.Add(bytes.WrittenSpan);
-        KvView loaded = KvStore.FromSnapshot(loader).Current;
+        KvView loaded = SnapshotBytes.Reload(_store).Current;
 
         Assert.All(KvSetting.All, setting => Assert.Equal(setting.Min, setting.ValueIn(loaded.Limits)));
         Assert.Equal(_store.Current.Hash, loaded.Hash);

@@ -13,7 +13,6 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
     /// <summary>Maximum allocation of a call: the largest growth step of any array, and a thousand new headers.</summary>
     private const long MaxAllocatedBytes = 256 << 10;
 
-    private long _index;
     private long _longestTicks;
     private long _longestUncollectedTicks;
     private TimeSpan _pausesBefore = GC.GetTotalPauseDuration();
@@ -69,8 +68,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
             {
                 // The cost of ten thousand deletions is limited by their number, not by the slices tested here.
                 KeyRange range = Bytes.Range(Bytes.Numbered("k", part), Bytes.Numbered("k", part + 10_000));
-                store.Apply(++_index, 0, DeleteRangeCommand.Encode(range));
-                store.Publish();
+                store.ApplyNext(DeleteRangeCommand.Encode(range));
             }
         }
 
@@ -80,8 +78,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
         while (store.HasBacklog())
         {
             timeMs += KvState.TrimWindowMs;
-            store.Apply(++_index, timeMs, []);
-            store.Publish();
+            store.ApplyNext([], timeMs);
         }
 
         // Revisions of ten thousand events are dropped whole, and the excess is made up for later.
@@ -95,8 +92,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
         long allocated = GC.GetAllocatedBytesForCurrentThread();
         int collections = GC.CollectionCount(0);
         long started = Stopwatch.GetTimestamp();
-        store.Apply(++_index, timeMs, command);
-        store.Publish();
+        store.ApplyNext(command, timeMs);
         long ticks = Stopwatch.GetTimestamp() - started;
         _longestTicks = Math.Max(_longestTicks, ticks);
         _longestUncollectedTicks = GC.CollectionCount(0) == collections ? Math.Max(_longestUncollectedTicks, ticks) : _longestUncollectedTicks;

@@ -2,7 +2,6 @@ using System.Buffers;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
-using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
@@ -99,9 +98,7 @@ public sealed class KvViewConcurrencyTests
             KvView view = reader.View;
             ArrayBufferWriter<byte> target = new();
             view.WriteSnapshot(target, _ => Thread.Yield());
-            KvSnapshotLoader loader = new();
-            loader.Add(target.WrittenSpan);
-            Assert.Equal(view.Hash, KvStore.FromSnapshot(loader).Current.Hash);
+            Assert.Equal(view.Hash, SnapshotBytes.Load(target.WrittenSpan).Current.Hash);
             checks++;
         }
 

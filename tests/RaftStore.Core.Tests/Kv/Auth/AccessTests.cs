@@ -17,7 +17,6 @@ public sealed class AccessTests
     private const long Both = 13;
 
     private readonly KvStore _store = new();
-    private long _index;
 
     public AccessTests()
     {
@@ -245,7 +244,7 @@ public sealed class AccessTests
         KvOperations nested = new();
         nested.Transact(puts.ToTransaction());
 
-        _store.Begin(++_index, 0, Guards.As(Writer, new KvTransaction([], new KvOperations(), nested).Encode().Span).Span);
+        _store.Begin(_store.Current.AppliedIndex + 1, 0, Guards.As(Writer, new KvTransaction([], new KvOperations(), nested).Encode().Span).Span);
 
         Assert.False(_store.Continue(Leases - 1, out _));
         Assert.True(_store.Continue(Leases, out KvResult result));
@@ -274,10 +273,5 @@ public sealed class AccessTests
 
     private KvResult As(long account, ReadOnlyMemory<byte> command) => Apply(Guards.As(account, command.Span).ToArray());
 
-    private KvResult Apply(byte[] command)
-    {
-        KvResult result = _store.Apply(++_index, 0, command);
-        _store.Publish();
-        return result;
-    }
+    private KvResult Apply(byte[] command) => _store.ApplyNext(command);
 }

@@ -32,18 +32,18 @@ public sealed class KvResultTests
     {
         Assert.Equal(
             "01000000" + "00000000" + "0807060504030201" + "0900000000000000" + "0000000000000000",
-            Convert.ToHexString(Encode(Samples[0])));
+            Convert.ToHexString(Bytes.Of(Samples[0])));
         Assert.Equal(
             "01010100" + "00000000" + "0500000000000000" + "0000000000000000" + "0000000000000000"
             + "03000000" + "05000000" + "0300000000000000" + "0500000000000000" + "0200000000000000" + "0000000000000000" + "6B6579" + "76616C7565",
-            Convert.ToHexString(Encode(Samples[1])));
+            Convert.ToHexString(Bytes.Of(Samples[1])));
     }
 
     [Theory]
     [MemberData(nameof(SampleNumbers))]
     public void TryRead_WrittenResult_ReturnsIt(int number)
     {
-        byte[] bytes = Encode(Samples[number]);
+        byte[] bytes = Bytes.Of(Samples[number]);
         Assert.True(KvResult.TryRead(bytes, out KvResult read));
         Assert.Equal(Describe(Samples[number]), Describe(read));
 
@@ -61,15 +61,15 @@ public sealed class KvResultTests
             result = new KvResult(KvStatus.Done, 1, 0, 0, null) { Parts = [result] };
         }
 
-        Assert.True(KvResult.TryRead(Encode(result), out _));
-        Assert.False(KvResult.TryRead(Encode(new KvResult(KvStatus.Done, 1, 0, 0, null) { Parts = [result] }), out _));
+        Assert.True(KvResult.TryRead(Bytes.Of(result), out _));
+        Assert.False(KvResult.TryRead(Bytes.Of(new KvResult(KvStatus.Done, 1, 0, 0, null) { Parts = [result] }), out _));
     }
 
     [Theory]
     [MemberData(nameof(SampleNumbers))]
     public void TryRead_CutOrTooLong_Fails(int number)
     {
-        byte[] bytes = Encode(Samples[number]);
+        byte[] bytes = Bytes.Of(Samples[number]);
         for (int length = 0; length < bytes.Length; length++)
         {
             Assert.False(KvResult.TryRead(bytes.AsSpan(0, length), out _));
@@ -82,7 +82,7 @@ public sealed class KvResultTests
     [MemberData(nameof(SampleNumbers))]
     public void TryRead_AnyByteChanged_FailsOrReadsOtherResult(int number)
     {
-        byte[] bytes = Encode(Samples[number]);
+        byte[] bytes = Bytes.Of(Samples[number]);
         for (int at = 0; at < bytes.Length; at++)
         {
             for (int change = 1; change < 256; change++)
@@ -91,7 +91,7 @@ public sealed class KvResultTests
                 changed[at] ^= (byte)change;
                 if (KvResult.TryRead(changed, out KvResult read))
                 {
-                    Assert.Equal(changed, Encode(read));
+                    Assert.Equal(changed, Bytes.Of(read));
                 }
             }
         }
@@ -100,7 +100,7 @@ public sealed class KvResultTests
     [Fact]
     public void TryRead_ImpossibleLengths_AllocateNothing()
     {
-        byte[] bytes = Encode(Samples[1]);
+        byte[] bytes = Bytes.Of(Samples[1]);
         bytes.AsSpan(32, 8).Fill(0xFF);
         Assert.False(KvResult.TryRead(bytes, out _));
         long before = GC.GetAllocatedBytesForCurrentThread();
@@ -115,12 +115,4 @@ public sealed class KvResultTests
     private static string Describe(KvResult result)
         => $"{result.Status} r{result.Revision} v{result.Version} d{result.Deleted} {(result.Previous is { } item ? Bytes.Describe(item) : null)} "
             + $"[{string.Join(", ", result.Parts.Select(Describe))}]";
-
-    private static byte[] Encode(KvResult result)
-    {
-        byte[] bytes = new byte[result.EncodedBytes];
-        bytes.AsSpan().Fill(0xCC);
-        result.Write(bytes);
-        return bytes;
-    }
 }

@@ -11,13 +11,12 @@ namespace RaftStore.Kv.Tests.Leases;
 public sealed class LeaseTests
 {
     private readonly KvStore _store = new();
-    private long _index;
 
     [Fact]
     public void Grant_WithoutId_ChoosesAFreeOne()
     {
         long first = Grant(id: 0, ttlMs: 1000).Lease!.Value.Id;
-        Grant(id: (_index + 2) * 1024, ttlMs: 1000);
+        Grant(id: (_store.Current.AppliedIndex + 2) * 1024, ttlMs: 1000);
 
         Assert.Equal((1024L, new LeaseGrant((3 * 1024) + 1, 2000)), (first, Grant(id: 0, ttlMs: 2000).Lease));
     }
@@ -204,7 +203,7 @@ public sealed class LeaseTests
         KvStore follower = SnapshotBytes.Load(SnapshotBytes.Write(Current()));
 
         Expire(term: 2, timeMs: 10_001);
-        follower.Apply(_index, 10_001, new ExpireLeasesCommand(2).Encode().Span);
+        follower.Apply(_store.Current.AppliedIndex, 10_001, new ExpireLeasesCommand(2).Encode().Span);
         follower.Publish();
 
         Assert.Equal(0, Current().KeyCount);
@@ -249,15 +248,10 @@ public sealed class LeaseTests
         Apply(new RevokeLeaseCommand(7).Encode().Span);
         Assert.Equal(KvStatus.Done, Grant(0, 1000).Status);
         KvStore loaded = SnapshotBytes.Load(SnapshotBytes.Write(Current()));
-        Assert.Equal(KvStatus.TooManyLeases, loaded.Apply(++_index, 0, new GrantLeaseCommand(0, 1000).Encode().Span).Status);
+        Assert.Equal(KvStatus.TooManyLeases, loaded.ApplyNext(new GrantLeaseCommand(0, 1000).Encode().Span).Status);
     }
 
-    private KvResult Apply(ReadOnlySpan<byte> command, long timeMs = 0)
-    {
-        KvResult result = _store.Apply(++_index, Math.Max(timeMs, _store.Current.ClusterTimeMs), command);
-        _store.Publish();
-        return result;
-    }
+    private KvResult Apply(ReadOnlySpan<byte> command, long timeMs = 0) => _store.ApplyNext(command, Math.Max(timeMs, _store.Current.ClusterTimeMs));
 
     private KvResult Grant(long id, long ttlMs) => Apply(new GrantLeaseCommand(id, ttlMs).Encode().Span);
 

@@ -42,8 +42,8 @@ public sealed class MixedCommandsTests
             {
             }
 
-            Assert.Equal(Bytes(result), Bytes(other));
-            Assert.True(KvResult.TryRead(Bytes(result), out _));
+            Assert.Equal(Bytes.Of(result), Bytes.Of(other));
+            Assert.True(KvResult.TryRead(Bytes.Of(result), out _));
             _store.Publish();
             _twin.Publish();
             Assert.Equal(_store.Current.Hash, _twin.Current.Hash);
@@ -56,19 +56,12 @@ public sealed class MixedCommandsTests
         }
     }
 
-    private static byte[] Bytes(KvResult result)
-    {
-        byte[] bytes = new byte[result.EncodedBytes];
-        result.Write(bytes);
-        return bytes;
-    }
-
     private static IEnumerable<(string, long, long, string?)> ClaimsOf(KvView view) => view.Locks.Holders(prefix: default)
-        .SelectMany(holder => view.Locks.Queue(holder.Name.Span)).Select(claim => (Support.Bytes.Text(claim.Key), claim.Token, claim.ModRevision, claim.Owner));
+        .SelectMany(holder => view.Locks.Queue(holder.Name.Span)).Select(claim => (Bytes.Text(claim.Key), claim.Token, claim.ModRevision, claim.Owner));
 
     /// <summary>Some keys look like claims, so that plain puts, deletes and transactions change the locks too.</summary>
     private byte[] Key() =>
-        _random.Next(4) == 0 ? LockClaim.KeyOf(Support.Bytes.Of(Locks[_random.Next(3)]), Lease()) : Support.Bytes.Of("k" + _random.Next(8));
+        _random.Next(4) == 0 ? LockClaim.KeyOf(Bytes.Of(Locks[_random.Next(3)]), Lease()) : Bytes.Of("k" + _random.Next(8));
 
     private long TokenOf(byte[] name) => _store.Current.Locks.Holder(name)?.Token ?? 1;
 
@@ -80,7 +73,7 @@ public sealed class MixedCommandsTests
         if (kind is 1 or 2)
         {
             string name = Locks[_random.Next(3)];
-            long token = TokenOf(Support.Bytes.Of(name));
+            long token = TokenOf(Bytes.Of(name));
             command = Guards.Fenced(name, token + (_random.Next(5) == 0 ? 1 : 0), command).ToArray();
         }
 
@@ -101,7 +94,7 @@ public sealed class MixedCommandsTests
         AuthView rules = _store.Current.Table<AuthView>();
         AuthRecord record = Coin()
             ? new AuthRole("r" + _random.Next(3),
-                [new KeyPermission(Support.Bytes.Range("k" + _random.Next(8), Coin() ? null : "k8"), (KeyAccess)_random.Next(1, 4))],
+                [new KeyPermission(Bytes.Range("k" + _random.Next(8), Coin() ? null : "k8"), (KeyAccess)_random.Next(1, 4))],
                 (AdminPermissions)_random.Next(8))
             : new AuthAccount("u" + _random.Next(2, 6), IsToken: false, Number: 0, "", 0, 0, [Coin() ? "r" + _random.Next(3) : AuthRole.Root]);
         record = record is AuthAccount account ? account with { Number = account.Name[1] - '0' } : record;
@@ -137,7 +130,7 @@ public sealed class MixedCommandsTests
     {
         while (true)
         {
-            byte[] name = Support.Bytes.Of(Locks[_random.Next(3)]);
+            byte[] name = Bytes.Of(Locks[_random.Next(3)]);
             ReadOnlyMemory<byte> command = _random.Next(16) switch
             {
                 0 => new GrantLeaseCommand(Coin() ? 0 : AnyId(), _random.Next(1000, 6000), IsSession: Coin()).Encode(),
@@ -176,10 +169,10 @@ public sealed class MixedCommandsTests
                     operations.Delete(new DeleteCommand(Key(), default, Coin()));
                     break;
                 case 3:
-                    operations.Delete(new DeleteRangeCommand(Support.Bytes.Range("k" + _random.Next(8), "k" + _random.Next(9))));
+                    operations.Delete(new DeleteRangeCommand(Bytes.Range("k" + _random.Next(8), "k" + _random.Next(9))));
                     break;
                 case 4:
-                    operations.Read(new RangeQuery(Support.Bytes.Range("k" + _random.Next(8), null))
+                    operations.Read(new RangeQuery(Bytes.Range("k" + _random.Next(8), null))
                     {
                         Limit = _random.Next(5),
                         KeysOnly = Coin(),

@@ -15,6 +15,7 @@ internal static class Bytes
     internal static byte[] Of(KvResult result)
     {
         byte[] bytes = new byte[result.EncodedBytes];
+        bytes.AsSpan().Fill(0xCC);
         result.Write(bytes);
         return bytes;
     }

@@ -8,7 +8,6 @@ namespace RaftStore.Kv.Tests.Transactions;
 public sealed class TransactionTests
 {
     private readonly KvStore _store = new();
-    private long _index;
 
     // The leaves of all keys are looked up first. Earlier operations then split them, and reclaiming merges them.
     [Fact]
@@ -101,7 +100,7 @@ public sealed class TransactionTests
     {
         Put("a", "1");
         Put("a", "2");
-        _store.Apply(++_index, 0, CompactCommand.Encode(3));
+        _store.ApplyNext(CompactCommand.Encode(3));
         KvOperations success = new();
         success.Put(new PutCommand("a"u8, "3"u8));
         success.Read(new RangeQuery(Bytes.Range("a", null)) { Revision = revision });
@@ -116,8 +115,8 @@ public sealed class TransactionTests
     [InlineData(true)]
     public void Put_ThatKeepsValueOrLease_ChangesOnlyTheRest(bool inTransaction)
     {
-        _store.Apply(++_index, 0, new GrantLeaseCommand(7, 5000).Encode().Span);
-        _store.Apply(++_index, 0, PutCommand.Encode("a"u8, "1"u8, lease: LeaseBinding.Of(7)));
+        _store.ApplyNext(new GrantLeaseCommand(7, 5000).Encode().Span);
+        _store.ApplyNext(PutCommand.Encode("a"u8, "1"u8, lease: LeaseBinding.Of(7)));
 
         Assert.Equal(("2", 7L), PutAndRead(new PutCommand("a"u8, "2"u8, lease: LeaseBinding.Kept)));
         Assert.Equal(("2", 0L), PutAndRead(new PutCommand("a"u8, default) { KeepsValue = true }));
@@ -129,8 +128,7 @@ public sealed class TransactionTests
             KvOperations success = new();
             success.Put(put);
             KvStatus status = inTransaction ? Do(success.ToTransaction()).Status
-                : _store.Apply(++_index, 0, put.Encode().Span).Status;
-            _store.Publish();
+                : _store.ApplyNext(put.Encode().Span).Status;
             return status;
         }
 
@@ -228,7 +226,7 @@ public sealed class TransactionTests
     [Fact]
     public void Operation_Refused_ChangesNothing()
     {
-        _store.Apply(++_index, 0, SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "valueBytesMax"), 10)]));
+        _store.ApplyNext(SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "valueBytesMax"), 10)]));
         KvOperations success = new();
         success.Put(new PutCommand("a"u8, "1"u8));
         success.Put(new PutCommand("b"u8, "12345678901"u8));
@@ -400,9 +398,8 @@ public sealed class TransactionTests
     [Fact]
     public void Comparison_FailedOnTheLongestValue_StillReturnsAResult()
     {
-        _store.Apply(++_index, 0, SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "valueBytesMax"), 16 << 20)]));
-        _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Of("k"), new byte[16 << 20]));
-        _store.Publish();
+        _store.ApplyNext(SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "valueBytesMax"), 16 << 20)]));
+        _store.ApplyNext(PutCommand.Encode(Bytes.Of("k"), new byte[16 << 20]));
 
         KvResult result = Do(new KvTransaction([KvCompare.OfValue(Bytes.Of("k"), KvCompareOperator.Equal, Bytes.Of("x"))], new(), new()));
 
@@ -416,31 +413,13 @@ public sealed class TransactionTests
         return success.ToTransaction().Check();
     }
 
-    private static KvTransaction ReadingAll(int times)
-    {
-        KvOperations success = new();
-        for (int i = 0; i < times; i++)
-        {
-            success.Read(new RangeQuery(KeyRange.From(default)));
-        }
-
-        return success.ToTransaction();
-    }
-
     private IEnumerable<string> ItemsOf(KvResult read)
         => (read.Deferred is { } query ? _store.Current.Query(query).Items : read.Parts.Select(part => part.Previous!.Value))
             .Select(item => $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}");
 
     private bool Holds(KvCompare compare) => Do(new KvTransaction([compare], new KvOperations(), new KvOperations())).Status == KvStatus.Done;
 
-    private void Put(string key, string value) => Apply(PutCommand.Encode(Bytes.Of(key), Bytes.Of(value)));
+    private void Put(string key, string value) => _store.ApplyNext(PutCommand.Encode(Bytes.Of(key), Bytes.Of(value)));
 
-    private KvResult Do(KvTransaction transaction) => Apply(transaction.Encode().Span);
-
-    private KvResult Apply(ReadOnlySpan<byte> command)
-    {
-        KvResult result = _store.Apply(++_index, 0, command);
-        _store.Publish();
-        return result;
-    }
+    private KvResult Do(KvTransaction transaction) => _store.ApplyNext(transaction.Encode().Span);
 }
