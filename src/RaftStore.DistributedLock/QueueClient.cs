@@ -77,7 +77,7 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
         {
             while (true)
             {
-                IReadOnlyList<StoreEntry> entries = (await client.ListAsync(KeyRange.Prefix(queue), caller).ConfigureAwait(false)).Entries;
+                IReadOnlyList<StoreEntry> entries = (await client.ListAsync(queue, caller).ConfigureAwait(false)).Entries;
                 StoreEntry? writer = entries.Where(reader.ConflictsWith).MinBy(QueueRule.PositionOf);
                 long position = writer is null ? long.MaxValue : QueueRule.PositionOf(writer);
                 bool isFree = !entries.Any(entry => rule.IsAhead(entry, position));
@@ -158,7 +158,7 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
         catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted)
         {
             // The present keys tell the same, unless the caller's own is gone, as after a restore.
-            ListResult queue = await client.ListAsync(KeyRange.Prefix(rule.Queue), caller).ConfigureAwait(false);
+            ListResult queue = await client.ListAsync(rule.Queue, caller).ConfigureAwait(false);
             return queue.Entries.Any(entry => entry.Key == key) && queue.Entries.Count(entry => rule.IsAhead(entry, position)) < rule.Limit;
         }
     }

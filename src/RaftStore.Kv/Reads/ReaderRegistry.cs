@@ -61,13 +61,15 @@ internal sealed class ReaderRegistry
     {
         lock (Gate)
         {
+            // Versions are freed in order, so expiring a young reader gains little. Taking half of the revisions at a time bounds the number of checks.
+            long middle = firstChange - ((firstChange - OldestNeeded(firstChange)) / 2);
             for (LinkedListNode<KvReader>? node = _open.First, next; node is not null; node = next)
             {
                 next = node.Next;
                 KvReader reader = node.Value;
                 bool holdsGarbage = reader.Kind == ReaderKind.Client && reader.FirstChange < firstChange;
                 bool pinsNeededMemory = holdsGarbage && isMemoryShort;
-                if (pinsNeededMemory && reader.IsMarkedForExpiry)
+                if (pinsNeededMemory && reader.IsMarkedForExpiry && reader.FirstChange < middle)
                 {
                     _open.Remove(node);
                 }

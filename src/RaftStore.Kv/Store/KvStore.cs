@@ -283,8 +283,8 @@ public sealed class KvStore : IDisposable
         return false;
     }
 
-    /// <summary>Expires the clients' readers that pin compacted versions while memory is short, at two checks in a row. Call this method every
-    /// <see cref="ReaderCheckIntervalMs"/>. Thread-safe.</summary>
+    /// <summary>Expires the clients' readers that pin compacted versions while memory is short, at two checks in a row, oldest first. Call this
+    /// method every <see cref="ReaderCheckIntervalMs"/>. Thread-safe.</summary>
     public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
 
     /// <summary>Frees the store's memory as soon as all internal readers are disposed. No entry may be applied after this call.</summary>

@@ -194,7 +194,9 @@ internal sealed class Applier
         if (_context.NowMs >= _nextReaderCheckMs && _store is { } store)
         {
             _nextReaderCheckMs = _context.NowMs + KvStore.ReaderCheckIntervalMs;
-            store.CheckReaders(store.MemoryBytes > _context.Options.MaxStoreBytes);
+
+            // Readers give way a little before applying must wait for them.
+            store.CheckReaders(store.MemoryBytes > _context.Options.MaxStoreBytes / 32 * 31);
         }
     }
 

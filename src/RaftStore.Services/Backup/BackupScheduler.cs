@@ -16,9 +16,6 @@ internal sealed class BackupScheduler
 {
     private const int MaxTickMs = 1000;
 
-    /// <summary>How often <see cref="BackupWriter.Watch"/> runs.</summary>
-    private const int WatchIntervalMs = 100;
-
     /// <summary>How much the audit reads per listing, on average. By default, this is at most 6 GB and 185,000 files a day.</summary>
     private const int AuditBytes = 2 << 20;
 
@@ -167,23 +164,21 @@ internal sealed class BackupScheduler
 
     private void Run()
     {
-        using (_host.Time.CreateTimer(_ => _writer.Watch(), state: null, TimeSpan.Zero, TimeSpan.FromMilliseconds(WatchIntervalMs)))
+        _listedMs = NowMs - PollMs;
+        _nextAuditMs = NowMs + PollMs;
+        while (!IsStopping)
         {
-            (_listedMs, _nextAuditMs) = (NowMs - PollMs, NowMs + PollMs);
-            while (!IsStopping)
+            Step();
+            if (_thread.Wait(_wake.Task, TimeSpan.FromMilliseconds(Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs))))
             {
-                Step();
-                if (_thread.Wait(_wake.Task, TimeSpan.FromMilliseconds(Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs))))
-                {
-                    Interlocked.Exchange(ref _wake, NewSignal());
-                }
+                Interlocked.Exchange(ref _wake, NewSignal());
             }
-
-            // The whole cluster may be stopping, so no node can rely on another to archive the last changes.
-            (_isLeader, _changes.RetryMs) = (false, 0);
-            Attempt(_changes);
         }
 
+        // The whole cluster may be stopping, so no node can rely on another to archive the last changes.
+        _isLeader = false;
+        _changes.RetryMs = 0;
+        Attempt(_changes);
         _writer.ReleaseChanges();
         _archive.Dispose();
         _stopped!.SetResult();

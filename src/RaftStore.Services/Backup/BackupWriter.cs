@@ -10,8 +10,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Backup;
 
 /// <summary>Streams this node's state and changes to the backup target at a limited rate, and tracks what the target holds.</summary>
-/// <remarks>The methods block, and run on the thread of <see cref="BackupScheduler"/>. Any thread may read the properties and call <see cref="Watch"/>.
-/// </remarks>
+/// <remarks>The methods block, and run on the thread of <see cref="BackupScheduler"/>. Any thread may read the properties.</remarks>
 /// <param name="stopping">Once this task has ended, a full backup is abandoned.</param>
 internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, BackupArchive archive, ILogger log, BlockingThread thread, Task stopping)
 {
@@ -45,7 +44,7 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
     // Keeps unarchived changes in memory, even if a client compacts them.
     private KvReader? _unarchived;
-    private volatile KvReader? _captured;
+    private KvReader? _captured;
     private double _pausedUntilMs;
     private long _activeMs = host.Clock.NowMs;
 
@@ -93,18 +92,6 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     private DateTime Now => ArchiveFile.FromUnixMs(host.UnixTimeMs);
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
-
-    /// <summary>If the store's memory is nearly full, closes any backup reader that keeps compacted history in memory. Call this method often.</summary>
-    public void Watch()
-    {
-        if (Replica.View is { } view && Replica.StoreMemoryBytes > host.Budget.MaxStoreBytes / 32 * 31)
-        {
-            foreach (KvReader? reader in (ReadOnlySpan<KvReader?>)[_captured, Volatile.Read(ref _unarchived)])
-            {
-                (reader?.FirstChange < view.FirstChange ? reader : null)?.Dispose();
-            }
-        }
-    }
 
     /// <summary>Finds out what a restore of the newest state would find in the target. Other nodes may have written to it, and files may be gone.</summary>
     /// <param name="found">A file that has turned out to be missing or damaged, if any.</param>
@@ -313,7 +300,8 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
     private KvReader? Keep(KvReader? unarchived)
     {
-        Interlocked.Exchange(ref _unarchived, unarchived)?.Dispose();
+        _unarchived?.Dispose();
+        _unarchived = unarchived;
         return unarchived;
     }
 

@@ -156,6 +156,35 @@ public sealed class MemoryRulesTests : IDisposable
             view => Assert.Equal(["z", "k000000", "k000001", "a"], view.ChangesAfter(3).Select(change => Bytes.Text(change.Key))));
     }
 
+    // Defect: a paused list took the backup's reader, and the responses of other clients, with it.
+    [Fact]
+    public void Reader_YoungerThanTheOneThatFillsTheMemory_Stays()
+    {
+        Fill(1, valueBytes: 10);
+        using KvReader paused = _store.OpenReader()!;
+        Overwrite(times: 100);
+        using KvReader young = _store.OpenReader()!;
+        Overwrite(times: 10);
+
+        _store.CheckReaders(isMemoryShort: true);
+        _store.CheckReaders(isMemoryShort: true);
+        _store.Reclaim(int.MaxValue, isMemoryShort: true);
+
+        Assert.Throws<RevisionCompactedException>(() => paused.TryGet("a"u8, paused.View.Revision, out _));
+        Assert.True(young.TryGet("a"u8, young.View.Revision, out _));
+
+        void Overwrite(int times)
+        {
+            for (int i = 0; i < times; i++)
+            {
+                Apply(PutCommand.Encode("a"u8, "v"u8));
+            }
+
+            Apply(CompactCommand.Encode(View.Revision));
+            new Step([], ElapsedMs: 1000).ApplyTo(_store);
+        }
+    }
+
     // Defect: a reader expired after two idle seconds, although nobody needed its memory.
     [Theory]
     [InlineData(ReaderKind.Client, false, 0)]
