@@ -79,7 +79,8 @@ public class StoreBenchmarks
     {
         using KvReader reader = _store.OpenReader()!;
         RangeCursor cursor = reader.Read(new RangeQuery(KeyRange.From(_keys[Next()])) { Limit = ListedKeys });
-        return cursor.Items().Count() + cursor.Count();
+        cursor.TryCount(out long count);
+        return cursor.Items().Count() + count;
     }
 
     private int Next()

@@ -53,11 +53,19 @@ public class TreeBenchmarks
     public bool Get() => _store.Find(_keys[Next()]).IsLive;
 
     [Benchmark]
-    public long CountRest() => _store.Count(KeyRange.From(_keys[Next()]), ChangeId.Latest);
+    public long CountRest() => _store.CountLive(KeyRange.From(_keys[Next()]));
 
     /// <summary>The same at a revision that is a thousand changes old.</summary>
     [Benchmark]
-    public long CountRestEarlier() => _store.Count(KeyRange.From(_keys[Next()]), ChangeId.EndOf(_revision - ChangesSince));
+    public long? CountRestEarlier()
+    {
+        RangeCount count = new(_store, KeyRange.From(_keys[Next()]), ChangeId.EndOf(_revision - ChangesSince), new CostMeter());
+        while (!count.TryFinish())
+        {
+        }
+
+        return count.Result;
+    }
 
     private void Put()
     {

@@ -10,10 +10,6 @@ public static class HardLimits
     /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
     public const int MaxValueBytes = 16 << 20;
 
-    /// <summary>The most keys that the range comparisons of one log entry may cover. A node refuses fewer than these before it
-    /// proposes the entry, but it cannot count the keys of writes that are still in flight.</summary>
-    public const int MaxComparedKeys = 1_000_000;
-
     /// <summary>Maximum encoded bytes of the items in one result. The limit is large enough for one item of the maximum size. A result with this many bytes of
     /// items can still be forwarded in one peer frame, even with <see cref="MaxPlainOperations"/> operations.</summary>
     public const int MaxResultBytes = MaxValueBytes + (16 << 10);

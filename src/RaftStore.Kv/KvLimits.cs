@@ -37,7 +37,7 @@ public sealed record KvLimits
     /// <summary>The largest value that a put may have, in bytes. The default is etcd's limit for a whole request.</summary>
     public int MaxValueBytes { get; init; } = 1536 << 10;
 
-    /// <summary>How many keys one transaction, range delete or revert may visit. The default lets a transaction read and delete
+    /// <summary>What one transaction, range delete or revert may cost; a key that is read or deleted costs 1. The default lets a transaction read and delete
     /// a million keys, or compare 300,000.</summary>
     public int MaxRequestCost { get; init; } = 3_000_000;
 

@@ -11,7 +11,7 @@ public enum KvStatus : byte
     /// <summary>The condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is the key's current item.</summary>
     ConditionFailed = 1,
 
-    /// <summary>The command compares too many keys, or needs too much memory at once; nothing changed.</summary>
+    /// <summary>The command needs too much memory at once; nothing changed.</summary>
     RangeTooLarge = 2,
 
     /// <summary>The store's quota is reached; nothing changed.</summary>
@@ -35,6 +35,9 @@ public enum KvStatus : byte
 
     /// <summary>The lease already exists; nothing changed.</summary>
     LeaseExists = 9,
+
+    /// <summary>The command costs more than <see cref="KvLimits.MaxRequestCost"/>; nothing changed. <see cref="KvResult.Version"/> is that limit.</summary>
+    TooCostly = 10,
 
     /// <summary>Somebody else holds the lock; nothing changed. <see cref="KvResult.Previous"/> is the holder's key, with the owner as its value.</summary>
     LockHeld = 11,
@@ -103,12 +106,13 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 ///  0  u8   format, 1
 ///  1  u8   status
 ///  2  u8   1 if an item follows, 2 if a deferred read follows, 3 if a quota follows, else 0
-///  3  u8   1 if a lease follows, else 0
+///  3  u8   bit 0: a lease follows, bit 1: a cost follows
 ///  4  u32  parts
 ///  8  i64  revision
 /// 16  i64  version
 /// 24  i64  deleted
 /// 32  the lease, if there is one: i64 id, i64 time to live in milliseconds
+///     the cost, unless it is 0: i64
 ///     the item, if there is one:
 ///        0  u32  bytes of the key, at least 1
 ///        4  u32  bytes of the value
@@ -139,6 +143,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
     private const byte Format = 1;
     private const int ItemHeaderBytes = 40;
+    private const byte LeaseFlag = 1;
+    private const byte CostFlag = 2;
     private const int LeaseBytes = 16;
     private const int DeferredHeaderBytes = 8;
 
@@ -162,6 +168,9 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// quota.</summary>
     public PrefixQuota? Quota { get; init; }
 
+    /// <summary>The work that the whole request took, even if it was refused: from 0 to <see cref="KvLimits.MaxRequestCost"/>, in its unit.</summary>
+    public long Cost { get; init; }
+
     /// <summary>The length of the encoded result in bytes.</summary>
     public long EncodedBytes
     {
@@ -170,6 +179,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             long bytes = HeaderBytes + (Lease is null ? 0 : LeaseBytes) + (Previous is { } item ? ItemHeaderBytes + item.Key.Length + item.Value.Length : 0);
             bytes += _deferred is null ? 0 : DeferredHeaderBytes + RangeQueryCodec.Encode(_deferred.Value).Length;
             bytes += Quota?.EncodedBytes ?? 0;
+            bytes += Cost == 0 ? 0 : sizeof(long);
             for (int i = 0; i < Parts.Count; i++)
             {
                 bytes += Parts[i].EncodedBytes;
@@ -182,7 +192,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>Returns this result if its encoding fits in <paramref name="maxBytes"/>. If the result is too long, returns a short result with the status
     /// <see cref="KvStatus.ResultForgotten"/>.</summary>
     public KvResult LimitTo(int maxBytes)
-        => EncodedBytes <= maxBytes ? this : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null);
+        => EncodedBytes <= maxBytes ? this : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null) { Cost = Cost };
 
     /// <summary>Encodes the result for the node that forwarded the command.</summary>
     /// <exception cref="ArgumentException"><paramref name="target"/> is shorter than <see cref="EncodedBytes"/>.</exception>
@@ -196,7 +206,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         target[0] = Format;
         target[1] = (byte)Status;
         target[2] = (byte)(Quota is not null ? 3 : _deferred is not null ? 2 : Previous is not null ? 1 : 0);
-        target[3] = Lease is null ? (byte)0 : (byte)1;
+        target[3] = Lease is null ? (byte)0 : LeaseFlag;
         BinaryPrimitives.WriteInt32LittleEndian(target[4..], Parts.Count);
         target[8..].WriteFields(Revision, Version, Deleted);
         Span<byte> rest = target[HeaderBytes..];
@@ -204,6 +214,13 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         {
             rest.WriteFields(lease.Id, lease.TtlMs);
             rest = rest[LeaseBytes..];
+        }
+
+        if (Cost != 0)
+        {
+            target[3] |= CostFlag;
+            rest.WriteFields(Cost);
+            rest = rest[sizeof(long)..];
         }
 
         if (Previous is { } item)
@@ -237,7 +254,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
     {
         result = default;
-        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.Overflow || source[2] > 3 || source[3] > 1)
+        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.Overflow || source[2] > 3
+            || source[3] > (LeaseFlag | CostFlag))
         {
             return false;
         }
@@ -245,7 +263,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         ReadOnlySpan<byte> header = source;
         source = source[HeaderBytes..];
         LeaseGrant? lease = null;
-        if (header[3] == 1)
+        if ((header[3] & LeaseFlag) != 0)
         {
             if (source.Length < LeaseBytes)
             {
@@ -254,6 +272,17 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
             lease = new LeaseGrant(source.FieldAt(0), source.FieldAt(1));
             source = source[LeaseBytes..];
+        }
+
+        long cost = 0;
+        if ((header[3] & CostFlag) != 0)
+        {
+            if (!BinaryPrimitives.TryReadInt64LittleEndian(source, out cost) || cost <= 0)
+            {
+                return false;
+            }
+
+            source = source[sizeof(long)..];
         }
 
         KvItem? previous = null;
@@ -284,6 +313,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             Lease = lease,
             Deferred = deferred,
             Quota = quota,
+            Cost = cost,
         };
         uint partCount = BinaryPrimitives.ReadUInt32LittleEndian(header[4..]);
         if (read is not { Revision: >= 0, Version: >= 0, Deleted: >= 0 } || !TryReadParts(ref source, partCount, depthLeft, out KvResult[]? parts))

@@ -62,4 +62,16 @@ public readonly record struct RangeQuery(KeyRange Range)
 
     /// <summary>True if the query reads the current keys in ascending order without filters, so that a scan can stop at the limit.</summary>
     public bool IsSimple => Revision == 0 && Order == RangeSortOrder.Key && !IsDescending && Created == default && Modified == default;
+
+    /// <summary>How many keys the query has to read if its range has this many.</summary>
+    internal long KeysToRead(long count)
+    {
+        if (CountOnly)
+        {
+            return 0;
+        }
+
+        bool stopsEarly = Limit > 0 && Order == RangeSortOrder.Key && Created == default && Modified == default;
+        return stopsEarly ? Math.Min(count, Limit + 1L) : count;
+    }
 }

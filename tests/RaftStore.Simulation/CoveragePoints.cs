@@ -200,6 +200,7 @@ internal static class CoveragePoints
     [
         "all machines with services stopped at once",
         "costly request refused",
+        "count corrected for later writes",
         "deleted values read after their compaction",
         "diff and log compared with the committed changes",
         "lease lived as long as its response said",

@@ -9,6 +9,26 @@ namespace RaftStore.TestKit;
 /// <summary>Reads the keys of a view in one call, each in a read scope of its own.</summary>
 public static class ViewReading
 {
+    public static long Count(this RangeCursor cursor)
+    {
+        long count;
+        while (!cursor.TryCount(out count))
+        {
+        }
+
+        return count;
+    }
+
+    public static KvResult Finish(this ReadOnlyTransaction transaction)
+    {
+        KvResult result;
+        while (!transaction.TryFinish(out result))
+        {
+        }
+
+        return result;
+    }
+
     extension(KvView view)
     {
         public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item)
@@ -41,7 +61,7 @@ public static class ViewReading
         public KvResult Read(KvTransaction transaction)
         {
             using KvReader reader = view.OpenReader();
-            return reader.Read(transaction);
+            return reader.Read(transaction).Finish();
         }
 
         public List<KvItem> ChangesAfter(long revision)

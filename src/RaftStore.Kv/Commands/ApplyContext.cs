@@ -14,14 +14,17 @@ internal sealed class ApplyContext(KvState state)
     /// <summary>The replicated state. Commands change the state only through this property.</summary>
     internal KvState State => state;
 
+    /// <summary>The entry's cost so far. A command must pay for all its work before its first change.</summary>
+    internal CostMeter Meter { get; } = new();
+
     /// <summary>True while an entry is being applied.</summary>
     internal bool IsOpen { get; private set; }
 
     /// <summary>The result for the proposer. The result is not final until the entry's remaining work is done.</summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has passed the quota check for all its puts. While this flag is set, puts skip their own quota checks. A second quota
-    /// check could fail halfway through the transaction, because the transaction's deletes add tombstones.</summary>
+    /// <summary>True once a transaction has passed the checks of quotas and cost for all its operations, which then skip their own. A second check could
+    /// fail halfway through the transaction, because the transaction's deletes add tombstones.</summary>
     internal bool HasCheckedQuota { get; set; }
 
     /// <summary>The remaining budget for returning range items inline in the result.</summary>
@@ -48,6 +51,7 @@ internal sealed class ApplyContext(KvState state)
         IsOpen = true;
         HasCheckedQuota = false;
         Inline = ResultSizeBudget.Default;
+        Meter.Reset(state.Limits.MaxRequestCost);
         SetCaller(0);
         Result = Unchanged(KvStatus.Done);
     }
@@ -57,7 +61,7 @@ internal sealed class ApplyContext(KvState state)
     internal KvResult End()
     {
         IsOpen = false;
-        return Result;
+        return Meter.Report(Result);
     }
 
     /// <summary>Builds the result of a command that did not create a revision.</summary>
@@ -88,7 +92,7 @@ internal sealed class ApplyContext(KvState state)
         }
 
         ResultSizeBudget budget = Inline;
-        KvResult result = budget.Read(state.Versions, query, ChangeId.Latest, state.LastChange);
+        KvResult result = budget.Read(state.Versions, query, state.Versions.CountLive(query.Range), ChangeId.Latest, state.LastChange);
         Inline = budget;
         return result;
     }

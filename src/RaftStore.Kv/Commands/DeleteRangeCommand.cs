@@ -109,7 +109,17 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     {
         KvState state = entry.State;
         KeyRange range = Range;
-        long count = state.Versions.Count(range, ChangeId.Latest);
+        long count = state.Versions.CountLive(range);
+        if (!entry.HasCheckedQuota)
+        {
+            entry.Meter.Charge(count);
+        }
+
+        if (entry.Meter.IsExceeded)
+        {
+            return entry.Meter.Refusal(state.Revision);
+        }
+
         if (count == 0)
         {
             return entry.Unchanged(KvStatus.Done);
@@ -136,31 +146,25 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
 
     private static IEnumerator Delete(KvState state, KeyRange range, long count)
     {
-        RangeScan scan = new(state.Versions, range, ChangeId.Latest);
-        List<byte[]> keys = [];
-        ItemVisitor collect = (in KvItemSpan item) =>
+        // Nothing else changes the index until the entry ends, so one cursor serves all keys.
+        IndexCursor at = state.Versions.Index.Seek(range.Start.Span);
+        while (true)
         {
-            keys.Add(item.Key.ToArray());
-            return true;
-        };
-
-        for (; count > 0; keys.Clear())
-        {
-            KvInvariant.Check(!scan.IsOver, "a range held fewer keys than were counted");
-            scan.VisitBatch(collect, RangeScan.KeysPerStep);
-            foreach (byte[] key in keys)
+            at = at.SkipDead(ChangeId.Latest, direction: 1) ?? throw new KvInvariantException("a range held fewer keys than were counted");
+            state.Versions.Index.PrefetchAfter(at);
+            state.Delete(new KeyLookupResult(at with { Position = at.Position + 1 }, state.Versions[at.Slot.Address]));
+            if (--count == 0)
             {
-                state.Delete(state.Versions.Find(key));
-                if (--count > 0)
-                {
-                    yield return null;
-                }
+                yield break;
             }
 
-            if (keys.Count == 0)
+            // The tombstone may have split the leaf.
+            if (!at.HasSlot)
             {
-                yield return null;
+                at = new IndexCursor(at.Leaf.Next!, at.Position - at.Leaf.Count);
             }
+
+            yield return null;
         }
     }
 }

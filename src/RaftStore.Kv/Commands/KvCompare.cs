@@ -69,6 +69,9 @@ public readonly record struct KvCompare(
     private const byte HasEndFlag = 2;
     private const int OperandBytesPerKey = 1 << 10;
 
+    /// <summary>A key can be deleted only once, but every request can compare it again while all writes wait. So comparisons cost most.</summary>
+    private const int Weight = 10;
+
     /// <summary>Creates a comparison of a numeric property of one key, such as its version.</summary>
     public static KvCompare Of(ReadOnlyMemory<byte> key, KvCompareTarget target, KvCompareOperator how, long number)
         => new(key, null, target, how, number, default);
@@ -79,9 +82,9 @@ public readonly record struct KvCompare(
 
     internal int EncodedBytes => HeaderBytes + Key.Length + (Range?.End?.Length ?? 0) + Value.Length;
 
-    /// <summary>How many keys the comparison of one key counts as: one more for each KiB of the operand. As many bytes of the stored value may be
-    /// decompressed.</summary>
-    internal int CostPerKey => 1 + (Value.Length / OperandBytesPerKey);
+    /// <summary>The cost of comparing one key of a range, beyond that of reading it. Each KiB of the operand counts as another key, because as many bytes of
+    /// the stored value may be decompressed.</summary>
+    internal int CostPerKey => (Weight * (1 + (Value.Length / OperandBytesPerKey))) - 1;
 
     /// <summary>Encodes the comparison at the start of a span.</summary>
     internal void Write(Span<byte> target)

@@ -14,19 +14,17 @@ internal record struct ResultSizeBudget(long Keys, long Bytes)
     internal static readonly ResultSizeBudget Default = new(1000, 64 << 10);
 
     /// <summary>Reads a range and charges its cost to the budget. The decision to defer a read depends only on the replicated state.</summary>
+    /// <param name="count">The keys in the range.</param>
     /// <param name="asOf">The present state.</param>
     /// <param name="last">The latest change so far. A deferred read of the current state sees the store as it was right after this change.</param>
     /// <returns>The result; see <see cref="ReadRangeCommand"/> for its fields.</returns>
-    internal KvResult Read(VersionStore store, in RangeQuery query, ChangeId asOf, ChangeId last)
+    internal KvResult Read(VersionStore store, in RangeQuery query, long count, ChangeId asOf, ChangeId last)
     {
         long revision = last.Revision;
-        RangeCursor cursor = new(store, query, asOf);
+        RangeCursor cursor = new(store, query, asOf, new CostMeter());
 
-        // Assume the worst for a read at an older revision, because its cost is not known in advance.
-        long count = query.Revision == 0 ? cursor.Count() : long.MaxValue;
-        bool isInOrder = query is { Order: RangeSortOrder.Key, Created: (0, 0), Modified: (0, 0), Revision: 0 };
-        long keys = isInOrder && query.CountOnly ? 0 : isInOrder && query.Limit > 0 ? Math.Min(count, query.Limit + 1L) : count;
-        if (!TryTake(keys, cursor))
+        // The work of a read at an older revision differs between nodes.
+        if (query.Revision != 0 || !TryTake(query.KeysToRead(count), cursor))
         {
             ChangeId then = query.Revision == 0 ? last : ChangeId.EndOf(query.Revision);
             return new KvResult(KvStatus.Done, revision, 0, 0, null) { Deferred = query with { Revision = then.Revision, LastOrdinal = then.Ordinal } };

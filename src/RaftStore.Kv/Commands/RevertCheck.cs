@@ -7,6 +7,12 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Checks a <see cref="RevertCommand"/> before it changes anything: its condition, and the permissions, limits and quotas of its effects.</summary>
 internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 {
+    /// <summary>A reverted key is found and compared twice, and then written.</summary>
+    private const int KeyCost = 5;
+
+    /// <summary>Comparing, compressing and hashing this many bytes costs 1.</summary>
+    private const int BytesPerCost = 128;
+
     private readonly KvState _state = entry.State;
     private readonly SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> _usage = new(QuotaTable.InnermostFirst);
     private KvResult? _refusal;
@@ -24,11 +30,21 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     /// <summary>True if a revert writes a key, given its version at the target revision and its newest version.</summary>
     internal static bool IsReverted(KeyVersion? target, KeyVersion current) => !DiffScan.HasLease(target, current) && DiffScan.Differs(target, current);
 
+    /// <summary>What a revert pays for a key that was written after the target revision; see <see cref="CostMeter"/>.</summary>
+    internal static int CostOf(KeyVersion? target, KeyVersion current) => KeyCost + ((target?.StoredBytes ?? current.Key.Length) / BytesPerCost);
+
     /// <summary>Adds a key that was written after the target revision.</summary>
     /// <returns>False if the revert is refused.</returns>
     internal bool Add(KeyVersion? target, KeyVersion current)
     {
         TargetBytes += target?.StoredBytes ?? 0;
+        entry.Meter.Charge(CostOf(target, current));
+        if (entry.Meter.IsExceeded)
+        {
+            _refusal = entry.Meter.Refusal(_state.Revision);
+            return false;
+        }
+
         if (current.ModRevision > unchangedSince && !IsAlwaysLeased(target, current))
         {
             _refusal = entry.Unchanged(KvStatus.RangeChanged) with { Version = current.ModRevision };

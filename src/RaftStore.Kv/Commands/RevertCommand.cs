@@ -120,7 +120,7 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
             yield return null;
             foreach ((KeyVersion? target, KeyVersion current) in changes)
             {
-                Restore(state, target, current);
+                Restore(entry, target, current);
                 for (int bytes = target?.StoredBytes ?? 0; bytes >= 0; bytes -= BytesPerStep)
                 {
                     yield return null;
@@ -131,9 +131,11 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
         entry.Result = new KvResult(KvStatus.Done, state.Revision, check.Puts, check.Deletes, null);
     }
 
-    private static void Restore(KvState state, KeyVersion? target, KeyVersion current)
+    private static void Restore(ApplyContext entry, KeyVersion? target, KeyVersion current)
     {
-        KeyLookupResult was = state.Versions.Find(current.Key);
+        KvState state = entry.State;
+        KeyLookupResult was = state.Versions.Find(current.Key, entry.LikelyLeaf);
+        entry.LikelyLeaf = was.After.Leaf;
         if (target is { } old)
         {
             state.Put(was, old.Key, old.Value);

@@ -63,6 +63,9 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
     {
         KvState state = entry.State;
         state.Leases.Remove(lease);
+
+        // A lease must always be able to end, so its keys are charged but never refused.
+        entry.Meter.Charge(lease.KeySet.Count);
         foreach (byte[] key in lease.KeySet)
         {
             KeyLookupResult held = state.Versions.Find(key);

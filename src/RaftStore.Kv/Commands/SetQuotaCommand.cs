@@ -1,5 +1,6 @@
 using System.Collections;
 using RaftStore.Kv.Auth;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
@@ -45,10 +46,18 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
     internal IEnumerable Execute(KvState state)
     {
         PrefixQuota? existing = state.Quotas.Find(Prefix.Span);
-        (long bytes, long keys) = (existing?.UsedBytes ?? 0, existing?.UsedKeys ?? 0);
-        foreach ((long Bytes, long Keys) part in existing is null && Limits.HasLimit ? state.Versions.MeasureLive(KeyRange.Prefix(Prefix)) : [])
+        long bytes = existing?.UsedBytes ?? 0;
+        long keys = existing?.UsedKeys ?? 0;
+        ItemVisitor add = (in KvItemSpan item) =>
         {
-            (bytes, keys) = (bytes + part.Bytes, keys + part.Keys);
+            bytes += item.Length;
+            keys++;
+            return true;
+        };
+        RangeScan scan = new(state.Versions, KeyRange.Prefix(Prefix), ChangeId.Latest);
+        while (existing is null && Limits.HasLimit && !scan.IsOver)
+        {
+            scan.VisitBatch(add, RangeScan.KeysPerStep);
             state.Steps++;
             yield return null;
         }

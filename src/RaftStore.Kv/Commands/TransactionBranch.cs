@@ -29,42 +29,56 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     internal void Prefetch(VersionStore store) => LikelyLeaves = Operations.Length < MinPrefetched ? null
         : store.Index.FindLeaves(Array.ConvertAll(Operations, operation => PutCommand.KeyOf(operation.Command)));
 
-    /// <summary>Evaluates the comparisons lazily, as the caller enumerates. A range comparison yields after each batch of keys.</summary>
+    /// <summary>Evaluates the comparisons lazily, as the caller enumerates. A range comparison yields after each batch of keys. If the meter
+    /// is exceeded, the choice is incomplete.</summary>
     /// <param name="maxSeenBytes">How many more bytes this branch and its nested branches may copy into <see cref="Seen"/>. If this byte count becomes
     /// negative, copying stops and the transaction must be refused.</param>
-    internal IEnumerable Choose(VersionStore store, ChangeId asOf, StrongBox<long> maxSeenBytes)
+    internal IEnumerable Choose(VersionStore store, ChangeId asOf, CostMeter meter, StrongBox<long> maxSeenBytes)
     {
-        for (int i = 0; i < plan.Compares.Length && FailedCompare < 0; i++)
+        for (int i = 0; i < plan.Compares.Length && FailedCompare < 0 && !meter.IsExceeded; i++)
         {
             KvCompare compare = plan.Compares[i];
-            (bool isEmpty, bool holds) = (true, true);
+            CostMeter? rangeMeter = compare.Range is null ? null : meter;
+            bool holds = compare.Holds(default(KvItemSpan));
             ItemVisitor check = (in KvItemSpan item) =>
             {
-                (isEmpty, holds) = (false, compare.Holds(item));
-                SeenBytes = holds ? 0 : KvResult.ItemBytes + item.Length;
-                Seen = !holds && (maxSeenBytes.Value -= SeenBytes) >= 0 ? item.ToItem() : null;
+                rangeMeter?.Charge(compare.CostPerKey);
+                holds = compare.Holds(item);
+                if (!holds)
+                {
+                    SeenBytes = KvResult.ItemBytes + item.Length;
+                    maxSeenBytes.Value -= SeenBytes;
+                    Seen = maxSeenBytes.Value >= 0 ? item.ToItem() : null;
+                }
+
                 return holds;
             };
-
-            RangeScan scan = new(store, compare.Range ?? KeyRange.Only(compare.Key), asOf);
-            while (scan.VisitBatch(check, RangeScan.KeysPerStep) && !scan.IsOver)
+            RangeScan scan = new(store, compare.Range ?? KeyRange.Only(compare.Key), asOf) { Meter = rangeMeter };
+            while (scan.VisitBatch(check, RangeScan.KeysPerStep) && !scan.IsOver && !meter.IsExceeded)
             {
                 yield return null;
             }
 
-            FailedCompare = (isEmpty ? compare.Holds(default(KvItemSpan)) : holds) ? -1 : i;
+            FailedCompare = holds ? -1 : i;
+            if (compare.Range is not null)
+            {
+                yield return null;
+            }
         }
 
         Operations = Array.ConvertAll(FailedCompare < 0 ? plan.Success : plan.Failure,
             operation => (operation.Command, operation.Nested is { } nested ? new TransactionBranch(nested) : null));
         foreach ((_, TransactionBranch? nested) in Array.FindAll(Operations, operation => operation.Nested is not null))
         {
-            foreach (object? pause in nested!.Choose(store, asOf, maxSeenBytes))
+            foreach (object? pause in nested!.Choose(store, asOf, meter, maxSeenBytes))
             {
                 yield return pause;
             }
         }
     }
+
+    /// <summary>The commands of this branch and of its nested branches, in the order of their execution.</summary>
+    internal IEnumerable<ReadOnlyMemory<byte>> Commands() => Operations.SelectMany(operation => operation.Nested?.Commands() ?? [operation.Command]);
 
     /// <summary>Builds the transaction's result from the results of its operations.</summary>
     internal KvResult Result(long revision, IReadOnlyList<KvResult> parts)

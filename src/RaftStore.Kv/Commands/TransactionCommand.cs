@@ -56,7 +56,7 @@ internal readonly record struct TransactionCommand(TransactionPlan Plan) : IComm
     private static IEnumerator CheckAndExecute(TransactionPlan plan, ApplyContext entry)
     {
         KvState state = entry.State;
-        foreach (long lease in entry.Permissions.IsUnrestricted ? [] : plan.Leases)
+        foreach (long lease in entry.Permissions.IsUnrestricted ? [] : plan.Leases.Distinct().TakeWhile(_ => !entry.Meter.IsExceeded))
         {
             if (!state.MayControlLease(lease, entry.Permissions))
             {
@@ -65,13 +65,15 @@ internal readonly record struct TransactionCommand(TransactionPlan Plan) : IComm
             }
 
             // The check may have searched the lease's keys once for each of the caller's ranges.
+            entry.Meter.Charge(entry.Permissions.Writable.Count);
             for (int ranges = entry.Permissions.Writable.Count; ranges > 0; ranges -= RangesPerStep)
             {
                 yield return null;
             }
         }
 
-        TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, new RevisionBounds(state.CompactedRevision, state.Revision), state);
+        RevisionBounds readable = new(state.CompactedRevision, state.Revision);
+        TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, readable, entry.Meter, state);
         TransactionBranch chosen = new(plan);
         foreach (object? pause in cost.Check(plan, chosen))
         {
@@ -82,7 +84,7 @@ internal readonly record struct TransactionCommand(TransactionPlan Plan) : IComm
         KvStatus status = cost.Status;
         if (status != KvStatus.Done)
         {
-            entry.Result = entry.Unchanged(status) with { Quota = cost.Exceeded };
+            entry.Result = status == KvStatus.TooCostly ? entry.Meter.Refusal(state.Revision) : entry.Unchanged(status) with { Quota = cost.Exceeded };
             yield break;
         }
 

@@ -11,8 +11,9 @@ namespace RaftStore.Kv.Commands;
 /// <param name="asOf">The state before the transaction.</param>
 /// <param name="limits">The active limits.</param>
 /// <param name="readable">The revisions that can be read.</param>
+/// <param name="meter">The request's meter.</param>
 /// <param name="state">The state that the transaction changes; null for a read-only transaction that bypasses the log.</param>
-internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionBounds readable, KvState? state = null)
+internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionBounds readable, CostMeter meter, KvState? state = null)
 {
     /// <summary>One log entry may write this many bytes, or 1/16 of the quota if that is more. An entry's writes must be limited, because overwritten versions
     /// stay in memory until the entry is fully applied.</summary>
@@ -27,6 +28,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private int _moreLeases;
     private int _operations;
     private bool _needsOldVersions;
+    private bool _hasRanges;
 
     /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
     internal KvStatus Status { get; private set; }
@@ -45,18 +47,20 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <param name="chosen">A new object in which this method records the chosen branch.</param>
     internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
     {
-        if (state is not null && CountCompared(plan) > HardLimits.MaxComparedKeys)
-        {
-            Status = KvStatus.RangeTooLarge;
-            yield break;
-        }
-
-        foreach (object? pause in chosen.Choose(store, asOf, new StrongBox<long>(HardLimits.MaxResultBytes)))
+        foreach (object? pause in chosen.Choose(store, asOf, meter, new StrongBox<long>(HardLimits.MaxResultBytes)))
         {
             yield return pause;
         }
 
         Status = Add(chosen);
+        if (Status == KvStatus.Done && _hasRanges && state is not null)
+        {
+            foreach (object? pause in ChargeRanges(chosen))
+            {
+                yield return pause;
+            }
+        }
+
         if (Status == KvStatus.Done && _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder.Instance)))
         {
             Status = KvStatus.KeyNotFound;
@@ -64,7 +68,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
         if (Status == KvStatus.Done && _putBytes > 0 && state is { Quotas.Count: > 0 })
         {
-            TransactionQuotaCheck quotas = new(state);
+            TransactionQuotaCheck quotas = new(state, meter);
             foreach (object? pause in quotas.Check(chosen))
             {
                 yield return pause;
@@ -73,7 +77,11 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             Exceeded = quotas.Exceeded;
         }
 
-        if (Status == KvStatus.Done)
+        if (meter.IsExceeded)
+        {
+            Status = KvStatus.TooCostly;
+        }
+        else if (Status == KvStatus.Done)
         {
             Status = Exceeded is null ? CheckWrites() : KvStatus.PrefixQuotaReached;
         }
@@ -81,28 +89,34 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     private static long BytesOf(KeyVersion? version) => version is { } live ? KvResult.ItemBytes + live.StoredBytes : 0;
 
-    /// <summary>The cost of all range comparisons, in both branches; see <see cref="KvCompare.CostPerKey"/>.</summary>
-    private long CountCompared(TransactionPlan plan)
+    /// <summary>A change cannot be undone, so a write pays for its reads and deletes first. The index counts their keys without visiting them.</summary>
+    private IEnumerable ChargeRanges(TransactionBranch chosen)
     {
-        long cost = 0;
-        foreach (KvCompare compare in plan.Compares)
+        List<KeyRange> deleted = [];
+        long puts = 0;
+        foreach (ReadOnlyMemory<byte> command in chosen.Commands())
         {
-            long keys = compare.Range is { } range ? store.Count(range, asOf) : 0;
-            cost += keys * compare.CostPerKey;
+            if (command.Span[0] == PutCommand.Kind)
+            {
+                puts++;
+            }
+            else if (CommandLayout.TryRead(command.Span, out DeleteRangeCommand delete))
+            {
+                deleted.Add(delete.Range);
+            }
+            else if (CommandLayout.TryRead(command.Span, out ReadRangeCommand read) && !read.Query.Range.IsOneKey)
+            {
+                // The transaction's earlier puts may lie in the range.
+                meter.Charge(read.Query.KeysToRead(store.CountLive(read.Query.Range) + puts));
+                yield return null;
+            }
         }
 
-        return cost + CountCompared(plan.Success) + CountCompared(plan.Failure);
-    }
-
-    private long CountCompared(PlannedOperation[] branch)
-    {
-        long cost = 0;
-        foreach (PlannedOperation operation in branch)
+        foreach (KeyRange range in new RangeSet(deleted).Within(KeyRange.From(default)))
         {
-            cost += operation.Nested is { } nested ? CountCompared(nested) : 0;
+            meter.Charge(store.CountLive(range));
+            yield return null;
         }
-
-        return cost;
     }
 
     /// <summary>True if a put depends on the key's previous version. A put that keeps the key's value or lease must read them from the key's previous version.
@@ -193,6 +207,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             return KvStatus.Done;
         }
 
+        _hasRanges = true;
         _resultBytes += command.Length + DeferredBytes;
         return CommandLayout.TryRead(command, out ReadRangeCommand read) ? CheckRead(read.Query) : KvStatus.Done;
     }

@@ -7,7 +7,7 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Checks a transaction's net effect against the prefix quotas, before anything changes. The order of operations matters only if several change the
 /// same key.</summary>
-internal sealed class TransactionQuotaCheck(KvState state)
+internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
 {
     private static readonly Comparer<KeySizeChange> ByKey = Comparer<KeySizeChange>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
@@ -40,11 +40,17 @@ internal sealed class TransactionQuotaCheck(KvState state)
 
             foreach (KeyRange range in deleted.Within(KeyRange.Prefix(meter.Prefix)).TakeWhile(_ => !meter.Allows(growth)))
             {
-                for (RangeScan scan = new(state.Versions, range, ChangeId.Latest); !scan.IsOver && !meter.Allows(growth);)
+                RangeScan scan = new(state.Versions, range, ChangeId.Latest) { Meter = cost };
+                while (!scan.IsOver && !meter.Allows(growth) && !cost.IsExceeded)
                 {
                     scan.VisitBatch(subtract, RangeScan.KeysPerStep);
                     yield return null;
                 }
+            }
+
+            if (cost.IsExceeded)
+            {
+                yield break;
             }
 
             if (!meter.Allows(growth))

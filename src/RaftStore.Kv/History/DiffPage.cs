@@ -3,10 +3,14 @@ using RaftStore.Kv.Reads;
 
 namespace RaftStore.Kv.History;
 
-/// <summary>Names a key by one of its changes, because a key may be too long for a URL.</summary>
-/// <param name="Revision">A revision that changed the key.</param>
-/// <param name="Offset">The number of earlier changes in that revision.</param>
-public readonly record struct DiffCursor(long Revision, long Offset);
+/// <summary>Where a page of a diff begins. It tells nothing about keys that the reader may not read.</summary>
+/// <param name="Head">The page's first key. A key that is too long for a URL is cut off.</param>
+/// <param name="Skipped">How many keys of the earlier pages begin with the head.</param>
+public readonly record struct DiffCursor(byte[] Head, long Skipped)
+{
+    /// <summary>True if a diff of this range can have this cursor.</summary>
+    public bool BelongsTo(KeyRange range) => range.Contains(Head) || range.Start.Span.StartsWith(Head);
+}
 
 /// <summary>Finds one page of the keys that differ between two revisions, in key order and in steps. A key differs if it exists at only one revision, or has
 /// two values. The page shows only the keys that the reader may read. Not thread-safe.</summary>
@@ -18,11 +22,14 @@ public sealed class DiffPage
     /// <summary>The size of a page's values, which the caller reads one by one.</summary>
     private const int MaxValueBytes = 4 << 20;
 
-    private readonly KvReader _reader;
+    private const int MaxHeadBytes = 2048;
+
+    private readonly DiffCursor _start;
     private readonly Queue<DiffScan> _scans;
     private readonly int _maxKeys;
     private readonly bool _keysOnly;
     private readonly List<byte[]> _keys = [];
+    private long _skipped;
     private long _keyBytes;
     private long _valueBytes;
 
@@ -30,13 +37,21 @@ public sealed class DiffPage
     /// <param name="revisions">Two readable revisions, in any order.</param>
     /// <param name="maxKeys">The most keys on the page; above 0.</param>
     /// <param name="keysOnly">True if the caller will not read the values.</param>
-    /// <param name="firstKey">The page begins with this key, from <see cref="FindKey"/>; null for the first page.</param>
+    /// <param name="cursor">Where the page begins; null for the first page.</param>
     /// <exception cref="Auth.AccessDeniedException">The reader may read nothing in the range.</exception>
-    public DiffPage(KvReader reader, KeyRange range, (long From, long To) revisions, int maxKeys, bool keysOnly, byte[]? firstKey = null)
+    public DiffPage(KvReader reader, KeyRange range, (long From, long To) revisions, int maxKeys, bool keysOnly, DiffCursor? cursor = null)
     {
-        (_reader, _maxKeys, _keysOnly) = (reader, maxKeys, keysOnly);
-        (long older, long newer) = (Math.Min(revisions.From, revisions.To), Math.Max(revisions.From, revisions.To));
-        _scans = new Queue<DiffScan>(reader.View.ReadableParts(firstKey is null ? range : range with { Start = firstKey })
+        _maxKeys = maxKeys;
+        _keysOnly = keysOnly;
+        _start = cursor ?? new DiffCursor([], 0);
+        if (range.Contains(_start.Head))
+        {
+            range = range with { Start = _start.Head };
+        }
+
+        long older = Math.Min(revisions.From, revisions.To);
+        long newer = Math.Max(revisions.From, revisions.To);
+        _scans = new Queue<DiffScan>(reader.View.ReadableParts(range)
             .Select(part => new DiffScan(reader.Store, part, older, newer)));
     }
 
@@ -48,22 +63,6 @@ public sealed class DiffPage
 
     /// <summary>After the last step: where the next page begins; null if no page follows.</summary>
     public DiffCursor? Next { get; private set; }
-
-    /// <summary>Finds the key at which a page begins.</summary>
-    /// <returns>Null if the cursor names no readable key of the range.</returns>
-    public static byte[]? FindKey(KvReader reader, KeyRange range, DiffCursor cursor)
-    {
-        if (cursor.Revision <= reader.View.CompactedRevision || cursor.Revision > reader.View.Revision || cursor.Offset < 0)
-        {
-            return null;
-        }
-
-        ChangeId before = ChangeId.EndOf(cursor.Revision - 1);
-        using StoreLock.LockScope scope = reader.Store.EnterRead(before);
-        long first = reader.Store.FindEventAfter(before);
-        return cursor.Offset < reader.View.ChangeCount - first && reader.Store.EventAt(first + cursor.Offset).Key is var key
-            && range.Contains(key) && reader.View.Permissions.Readable.Contains(key) ? key.ToArray() : null;
-    }
 
     /// <summary>Examines a few hundred keys.</summary>
     /// <returns>False if the page is complete.</returns>
@@ -85,11 +84,17 @@ public sealed class DiffPage
             return true;
         }
 
+        if (_skipped < _start.Skipped)
+        {
+            _skipped++;
+            return true;
+        }
+
         if (_keys.Count == _maxKeys || _keyBytes >= MaxKeyBytes || _valueBytes >= MaxValueBytes)
         {
-            VersionStore store = _reader.Store;
-            long position = store.FindEventAfter(newer.Stamp.Id, newer.Key) - 1;
-            Next = new DiffCursor(newer.ModRevision, position - store.FindEventAfter(ChangeId.EndOf(newer.ModRevision - 1)));
+            byte[] head = newer.Key[..Math.Min(newer.Key.Length, MaxHeadBytes)].ToArray();
+            long skippedBefore = head.AsSpan().SequenceEqual(_start.Head) ? _skipped : 0;
+            Next = new DiffCursor(head, skippedBefore + _keys.Count(key => key.AsSpan().StartsWith(head)));
             return false;
         }
 

@@ -33,14 +33,8 @@ public sealed class RevertPreview
     /// <summary>The revision to return to.</summary>
     public long To { get; }
 
-    /// <summary>The keys that were written after <see cref="To"/>. The command examines each of them.</summary>
-    public long Written { get; private set; }
-
-    /// <summary>The command's work, in written keys. Passing an unchanged key takes about an eighth as long as writing one.</summary>
-    public long Cost => Written + ((_scan.Examined - Written) / 8);
-
-    /// <summary>The size of the written keys and their values at <see cref="To"/>. The command compares or copies each of them.</summary>
-    public long WrittenBytes { get; private set; }
+    /// <summary>What the command would cost; see <see cref="KvLimits.MaxRequestCost"/>.</summary>
+    public long Cost { get; private set; }
 
     /// <summary>The keys that would get their old value back.</summary>
     public long Puts { get; private set; }
@@ -68,7 +62,7 @@ public sealed class RevertPreview
 
     private bool Add(KeyVersion? target, KeyVersion current)
     {
-        (Written, WrittenBytes) = (Written + 1, WrittenBytes + (target?.StoredBytes ?? 0));
+        Cost += RevertCheck.CostOf(target, current);
         if (RevertCheck.IsReverted(target, current))
         {
             (Puts, Deletes) = target is null ? (Puts, Deletes + 1) : (Puts + 1, Deletes);

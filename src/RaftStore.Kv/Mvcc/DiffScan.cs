@@ -8,22 +8,27 @@ internal delegate bool DiffVisitor(KeyVersion? older, KeyVersion newer);
 
 /// <summary>Finds the keys of a range that were written between two revisions, in key order. The scan skips the subtrees of the index that have not changed,
 /// so its cost follows the changes and not the size of the range. It resumes correctly if the store changes meanwhile. Not thread-safe.</summary>
-/// <param name="older">A revision that is not dropped.</param>
-/// <param name="newer">A complete revision, at least <paramref name="older"/>.</param>
-internal sealed class DiffScan(VersionStore store, KeyRange range, long older, long newer)
+/// <param name="older">A point in history that is not dropped.</param>
+/// <param name="newer">A point in history that the store has reached, at or after <paramref name="older"/>.</param>
+internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId older, ChangeId newer)
 {
     /// <summary>A batch ends early once the visited versions have this many bytes, because a visitor may compare their values.</summary>
     private const int BatchBytes = 256 << 10;
 
-    private readonly ChangeId _older = ChangeId.EndOf(older);
-    private readonly ChangeId _newer = ChangeId.EndOf(newer);
     private byte[]? _nextKey;
+
+    /// <summary>Scans between the ends of two revisions.</summary>
+    internal DiffScan(VersionStore store, KeyRange range, long older, long newer)
+        : this(store, range, ChangeId.EndOf(older), ChangeId.EndOf(newer))
+    {
+    }
 
     /// <summary>True once the scan has reached the end of the range.</summary>
     internal bool IsOver { get; private set; }
 
-    /// <summary>The keys examined so far. That includes the unchanged keys of every leaf that has a changed one.</summary>
-    internal long Examined { get; private set; }
+    /// <summary>Is charged for each key that the scan examines. That includes the unchanged keys of a changed leaf, which differ between nodes. So only a
+    /// read may have a meter.</summary>
+    internal CostMeter? Meter { get; init; }
 
     /// <summary>True if a key exists at only one of the two revisions, or has different values.</summary>
     internal static bool Differs(KeyVersion? older, KeyVersion newer) => older is not { } old ? !newer.IsTombstone
@@ -39,17 +44,22 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, long older, l
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal bool VisitBatch(DiffVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
-        using StoreLock.LockScope scope = store.EnterRead(_older);
+        using StoreLock.LockScope scope = store.EnterRead(older);
         VersionIndex index = store.Index;
         IndexCursor at = index.Seek(_nextKey is null ? range.Start.Span : _nextKey).Normalized;
         for (long bytes = 0; at.HasSlot; maxKeys--)
         {
-            // Only the last key of an unchanged subtree can have newer versions, in the next leaf.
-            for (IndexNode? node = at.Leaf; node?.IsUnchangedSince(_older) == true; node = node.Parent)
+            if (at.Leaf.IsUnchangedSince(older))
             {
-                LeafNode edge = node.Edge(isFirst: false);
-                at = new IndexCursor(edge, edge.Count - 1);
+                if (at.Leaf.NextChangedLeaf(older, direction: 1, orLive: false) is not { } changed)
+                {
+                    break;
+                }
+
+                at = new IndexCursor(changed, 0);
             }
+
+            index.PrefetchAfter(at);
 
             ReadOnlySpan<byte> key = store[at.Slot.Address].Key;
             if (range.End is { } end && key.SequenceCompareTo(end.Span) >= 0)
@@ -71,18 +81,18 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, long older, l
 
     private bool TryPass(ref IndexCursor at, ReadOnlySpan<byte> key, DiffVisitor visitor, ref long bytes)
     {
-        IndexCursor afterOlder = store.Index.SeekFrom(at, key, _older);
-        IndexCursor afterNewer = store.Index.SeekFrom(afterOlder, key, _newer);
-        at = store.Index.SeekFrom(afterNewer, key, ChangeId.Latest);
-        (bytes, Examined) = (bytes + key.Length, Examined + 1);
-        if (afterNewer == afterOlder)
+        Meter?.Charge(1 + (key.Length >> 10));
+        bytes += key.Length;
+        IndexCursor? first = store.Index.FindVersion(at, key, older);
+        IndexCursor? last = store.Index.FindVersion(first ?? at, key, newer);
+        at = store.Index.FindVersion(last ?? at, key, ChangeId.Latest)!.Value.Next;
+        if (first == last)
         {
             return true;
         }
 
-        KeyVersion last = store.VersionBefore(afterNewer, key)!.Value;
-        KeyVersion? first = store.VersionBefore(afterOlder, key) is { IsTombstone: false } live ? live : null;
-        bytes += first?.StoredBytes ?? 0;
-        return visitor(first, last);
+        KeyVersion? before = first is { } found && store[found.Slot.Address] is { IsTombstone: false } live ? live : null;
+        bytes += before?.StoredBytes ?? 0;
+        return visitor(before, store[last!.Value.Slot.Address]);
     }
 }

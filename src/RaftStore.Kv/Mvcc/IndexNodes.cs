@@ -57,11 +57,14 @@ internal abstract class IndexNode
     /// <summary>No slot in this subtree was added or superseded after this revision.</summary>
     internal long LastRevision { get; set; }
 
-    /// <summary>The first or the last leaf of this subtree.</summary>
-    internal LeafNode Edge(bool isFirst) => this is InnerNode inner ? inner.Children[isFirst ? 0 : ^1].Edge(isFirst) : (LeafNode)this;
+    /// <summary>The last leaf of this subtree.</summary>
+    internal LeafNode LastLeaf => this is InnerNode inner ? inner.Children[^1].LastLeaf : (LeafNode)this;
 
-    /// <summary>True if this subtree has no live version at the given point in history, so a reader can skip the subtree.</summary>
-    internal bool IsEmptyAsOf(ChangeId id) => LiveKeys == 0 && IsUnchangedSince(id);
+    /// <summary>Finds the nearest leaf beyond this subtree that has changed since a point in history; null if there is none. O(log n).</summary>
+    /// <param name="direction">1 to search forwards, -1 to search backwards.</param>
+    /// <param name="orLive">True to stop at a leaf with a live key too.</param>
+    internal LeafNode? NextChangedLeaf(ChangeId since, int direction, bool orLive) =>
+        Parent?.FindChangedLeaf(Parent.PositionOf(this) + direction, since, direction, orLive) ?? Parent?.NextChangedLeaf(since, direction, orLive);
 
     /// <summary>True if no slot in this subtree was added or superseded after the given point in history.</summary>
     internal bool IsUnchangedSince(ChangeId id) => !ChangeId.EndOf(LastRevision).IsAfter(id);
@@ -157,6 +160,32 @@ internal sealed class InnerNode : IndexNode
         return position;
     }
 
+    /// <summary>Like <see cref="IndexNode.NextChangedLeaf"/>, but searches this node's children, beginning with the one at a position.</summary>
+    internal LeafNode? FindChangedLeaf(int position, ChangeId since, int direction, bool orLive)
+    {
+        for (; position >= 0 && position < Count; position += direction)
+        {
+            IndexNode child = Children[position];
+            if (child.IsUnchangedSince(since) && (!orLive || child.LiveKeys == 0))
+            {
+                continue;
+            }
+
+            if (child is not InnerNode inner)
+            {
+                return (LeafNode)child;
+            }
+
+            // The changed leaf of a subtree may have been removed since.
+            if (inner.FindChangedLeaf(direction > 0 ? 0 : inner.Count - 1, since, direction, orLive) is { } leaf)
+            {
+                return leaf;
+            }
+        }
+
+        return null;
+    }
+
     /// <summary>Recomputes the counts, and sets each child's parent to this node.</summary>
     internal override void Recount()
     {
@@ -202,5 +231,33 @@ internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
         }
 
         return (versions, live);
+    }
+
+    /// <summary>The nearest slot, beginning with this one, that may have been live at a point in history; null if there is none. Reads no version, and takes
+    /// O(log n) however many it skips. As of <see cref="ChangeId.Latest"/>, the slot is live.</summary>
+    /// <param name="direction">1 to search forwards, -1 to search backwards.</param>
+    internal IndexCursor? SkipDead(ChangeId asOf, int direction)
+    {
+        // The slots' states are those of that time only if the leaf has not changed since.
+        if (!Leaf.IsUnchangedSince(asOf) && HasSlot)
+        {
+            return this;
+        }
+
+        ReadOnlySpan<IndexSlot> slots = Leaf.Slots;
+        for (int position = Position; position >= 0 && position < slots.Length; position += direction)
+        {
+            if (slots[position].State == VersionState.Live)
+            {
+                return new IndexCursor(Leaf, position);
+            }
+        }
+
+        if (Leaf.NextChangedLeaf(asOf, direction, orLive: true) is not { } next)
+        {
+            return null;
+        }
+
+        return new IndexCursor(next, direction > 0 ? 0 : next.Count - 1).SkipDead(asOf, direction);
     }
 }

@@ -141,6 +141,15 @@ internal readonly struct KeyVersion
         return keyBytes > 0 ? record.Slice(record[3], keyBytes) : KeyAt(arena, BinaryPrimitives.ReadInt64LittleEndian(record[^sizeof(long)..]));
     }
 
+    /// <summary>The id of the record at an address, without decoding the rest.</summary>
+    internal static ChangeId IdAt(Arena arena, long address)
+    {
+        ReadOnlySpan<byte> record = arena[address];
+        int at = StampAt;
+        long revision = ReadVarint(record, ref at);
+        return new ChangeId(revision, (int)ReadVarint(record, ref at));
+    }
+
     /// <summary>Returns the version as a <see cref="KvItemSpan"/>, without copying its key or value.</summary>
     internal KvItemSpan AsSpan()
     {

@@ -7,21 +7,21 @@ public sealed class RangeCursor
     /// <summary>The memory overhead of each item during sorting, in bytes.</summary>
     private const int SortedItemBytes = 128;
 
-    /// <summary>How many keys one time slice examines. That takes about as long as sending one chunk of a response.</summary>
-    private const int KeysPerSlice = 8192;
-
     private readonly VersionStore _store;
     private readonly ChangeId _asOf;
+    private readonly CostMeter _meter;
     private RangeScan _scan;
     private List<(byte[] KeyAndValue, int KeyBytes, VersionMetadata Stamp)>? _sorted;
     private bool _isSortDone;
     private (RangeScan? Scan, long Total, long Largest) _measured;
     private int _taken;
-    private long _keysLeft;
+    private RangeCount? _count;
 
     /// <param name="asOf">The point in history to read at, unless the query specifies a revision.</param>
-    internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf)
+    /// <param name="meter">The request's meter. All its cursors share a time slice.</param>
+    internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf, CostMeter meter)
     {
+        _meter = meter;
         _store = store;
         Query = query;
         _asOf = query.Revision == 0 ? asOf : new ChangeId(query.Revision, query.LastOrdinal ?? int.MaxValue);
@@ -34,6 +34,9 @@ public sealed class RangeCursor
     /// <summary>True if <see cref="RangeQuery.Limit"/> left out items. This flag is valid only after the last item has been read.</summary>
     public bool More { get; private set; }
 
+    /// <summary>True if the last call ended because its time slice was over, and not because of its visitor.</summary>
+    public bool IsSliceOver { get; private set; }
+
     private bool IsSorted => Query.Order != RangeSortOrder.Key && !Query.CountOnly;
 
     private int Limit => Query.Limit == 0 ? int.MaxValue : Query.Limit;
@@ -41,15 +44,21 @@ public sealed class RangeCursor
     /// <summary>The capacity of the sort buffer. When the buffer is full, the items beyond the query's limit are discarded.</summary>
     private long MaxSortedItems => (2L * Limit) + 2;
 
-    /// <summary>The number of keys in the range, ignoring the query's limit and filters.</summary>
-    public long Count() => _store.Count(Query.Range, _asOf);
+    /// <summary>Counts the keys in the range for one time slice, ignoring the query's limit and filters.</summary>
+    /// <returns>False if the count is not known yet. The next call continues.</returns>
+    public bool TryCount(out long count)
+    {
+        _count ??= new RangeCount(_store, Query.Range, _asOf, _meter);
+        bool isKnown = _count.TryFinish();
+        count = _count.Result ?? 0;
+        return isKnown;
+    }
 
     /// <summary>Measures the memory for sorting, for one time slice. Unless the query is in key order, that has to read the whole range.</summary>
     /// <param name="peakBytes">The most memory that sorting needs; 0 for key order.</param>
     /// <returns>False if the result is not known yet. The next call continues.</returns>
     public bool TryMeasureSorting(out long peakBytes)
     {
-        _keysLeft = KeysPerSlice;
         bool isOver = !IsSorted || Scan(_measured.Scan ??= BeginScan(), (in KvItemSpan item) =>
         {
             long bytes = Matches(item) ? SortedItemBytes + ToSort(item).Length : 0;
@@ -62,11 +71,46 @@ public sealed class RangeCursor
 
     /// <summary>Passes the remaining items to a visitor.</summary>
     /// <returns>True after the last item. False if the visitor declined an item; the next call begins with that item.</returns>
-    public bool Visit(ItemVisitor visitor) => Visit(visitor, maxKeys: long.MaxValue);
+    public bool Visit(ItemVisitor visitor)
+    {
+        while (!VisitSlice(visitor))
+        {
+            if (!IsSliceOver)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
 
     /// <summary>Like <see cref="Visit(ItemVisitor)"/>, but also returns false after one time slice. A filter or a sort can examine many keys for each item, so
     /// the visitor cannot limit the work itself.</summary>
-    public bool VisitSlice(ItemVisitor visitor) => Visit(visitor, KeysPerSlice);
+    public bool VisitSlice(ItemVisitor visitor)
+    {
+        IsSliceOver = false;
+        if (Query.CountOnly || More)
+        {
+            return true;
+        }
+
+        if (!IsSorted)
+        {
+            return Scan(_scan, (in KvItemSpan item) => !Matches(item) || Offer(item, visitor)) || More;
+        }
+
+        for (Sort(_sorted ??= []); _isSortDone && _taken < _sorted.Count;)
+        {
+            (byte[] keyAndValue, int keyBytes, VersionMetadata stamp) = _sorted[_taken];
+            _meter.Charge(1);
+            if (TryEndSlice() || !Offer(new KvItemSpan(keyAndValue, keyBytes, stamp), visitor))
+            {
+                return More;
+            }
+        }
+
+        return _isSortDone;
+    }
 
     /// <summary>Goes back to the first item.</summary>
     /// <param name="keepsSorted">False to free the sorted items. They are sorted again if they are read again.</param>
@@ -77,13 +121,16 @@ public sealed class RangeCursor
     }
 
     /// <summary>Enumerates the remaining items. The items are copied lazily, about 64 KiB at a time.</summary>
-    public IEnumerable<KvItem> Items()
+    public IEnumerable<KvItem> Items() => Batches().SelectMany(batch => batch);
+
+    /// <summary>Like <see cref="Items"/>, but a batch also ends with the time slice, even if it is empty. A batch is valid until the next one.</summary>
+    public IEnumerable<IReadOnlyList<KvItem>> Batches()
     {
         List<KvItem> batch = [];
         for (bool isOver = false; !isOver; batch.Clear())
         {
             long bytes = 0;
-            isOver = Visit((in KvItemSpan item) =>
+            isOver = VisitSlice((in KvItemSpan item) =>
             {
                 if (bytes >= 64 << 10)
                 {
@@ -94,10 +141,7 @@ public sealed class RangeCursor
                 batch.Add(item.ToItem());
                 return true;
             });
-            foreach (KvItem item in batch)
-            {
-                yield return item;
-            }
+            yield return batch;
         }
     }
 
@@ -121,36 +165,17 @@ public sealed class RangeCursor
         return bytes;
     }
 
-    private bool Visit(ItemVisitor visitor, long maxKeys)
+    private bool TryEndSlice()
     {
-        _keysLeft = maxKeys;
-        if (Query.CountOnly || More)
-        {
-            return true;
-        }
-
-        if (!IsSorted)
-        {
-            return Scan(_scan, (in KvItemSpan item) => !Matches(item) || Offer(item, visitor)) || More;
-        }
-
-        for (Sort(_sorted ??= []); _isSortDone && _taken < _sorted.Count;)
-        {
-            (byte[] keyAndValue, int keyBytes, VersionMetadata stamp) = _sorted[_taken];
-            if (_keysLeft-- <= 0 || !Offer(new KvItemSpan(keyAndValue, keyBytes, stamp), visitor))
-            {
-                return More;
-            }
-        }
-
-        return _isSortDone;
+        IsSliceOver = _meter.TryEndSlice();
+        return IsSliceOver;
     }
 
-    private RangeScan BeginScan() => new(_store, Query.Range, _asOf, Query.IsDescending && !IsSorted);
+    private RangeScan BeginScan() => new(_store, Query.Range, _asOf, Query.IsDescending && !IsSorted) { Meter = _meter };
 
     private bool Scan(RangeScan scan, ItemVisitor visitor)
     {
-        for (; !scan.IsOver && _keysLeft > 0; _keysLeft -= VersionStore.ReadBatch)
+        while (!scan.IsOver && !TryEndSlice())
         {
             if (!scan.VisitBatch(visitor))
             {
@@ -183,14 +208,14 @@ public sealed class RangeCursor
             if (Matches(item) && items.Count < MaxSortedItems)
             {
                 items.Add((ToSort(item).KeyAndValue.ToArray(), item.Key.Length, item.Stamp));
-                _keysLeft--;
+                _meter.Charge(1 + (ToSort(item).Length >> 8));
                 return true;
             }
 
             return !Matches(item);
         };
 
-        while (!_isSortDone && _keysLeft > 0)
+        while (!_isSortDone && !IsSliceOver)
         {
             _isSortDone = Scan(_scan, collect);
             if (_isSortDone || items.Count == MaxSortedItems)

@@ -20,6 +20,9 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     /// <summary>True once the scan has reached the end of the range.</summary>
     internal bool IsOver { get; private set; }
 
+    /// <summary>Is charged for each key that the scan examines. As of <see cref="ChangeId.Latest"/>, those are exactly the live keys.</summary>
+    internal CostMeter? Meter { get; init; }
+
     /// <summary>The address of the version that the visitor is looking at.</summary>
     internal long VisitedAddress { get; private set; }
 
@@ -34,55 +37,25 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
         {
             if (_generation != store.Index.Generation)
             {
-                (_position, _generation) = (FindPosition(), store.Index.Generation);
+                _position = FindPosition();
+                _generation = store.Index.Generation;
+                Meter?.CountSearch();
             }
 
-            if ((isReverse ? _position.Previous : _position.HasSlot ? _position : null) is not { } at)
+            IndexCursor? next = isReverse ? _position.Previous?.SkipDead(asOf, direction: -1) : _position.SkipDead(asOf, direction: 1);
+            if (next is not { } at)
             {
                 IsOver = true;
                 break;
             }
 
-            // If a subtree has no live keys at the scanned revision, jump straight to the far end of the subtree.
-            for (IndexNode? node = at.Leaf; node?.IsEmptyAsOf(asOf) == true; node = node.Parent)
-            {
-                LeafNode edge = node.Edge(isFirst: isReverse);
-                at = new IndexCursor(edge, isReverse ? 0 : edge.Count - 1);
-            }
-
-            if (!TryPass(SkipOldVersions(at), visitor, ref bytes))
+            if (!TryPass(at, visitor, ref bytes))
             {
                 return false;
             }
         }
 
         return true;
-    }
-
-    /// <summary>Counts the remaining keys.</summary>
-    internal long CountRest()
-    {
-        long count = 0;
-        ItemVisitor counter = (in KvItemSpan _) => ++count > 0;
-        while (!IsOver)
-        {
-            VisitBatch(counter);
-        }
-
-        return count;
-    }
-
-    /// <summary>Moves to the leaf's next live slot, or to its far end, without reading any version. The states of the slots are those at the scanned revision
-    /// only if the leaf has not changed since.</summary>
-    private IndexCursor SkipOldVersions(IndexCursor at)
-    {
-        (int position, int end, int step) = isReverse ? (at.Position, 0, -1) : (at.Position, at.Leaf.Count - 1, 1);
-        while (position != end && at.Leaf.Slots[position].State != VersionState.Live && at.Leaf.IsUnchangedSince(asOf))
-        {
-            position += step;
-        }
-
-        return at with { Position = position };
     }
 
     /// <summary>Visits the key whose version is at this position, and advances past the key.</summary>
@@ -98,14 +71,16 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
             return true;
         }
 
+        Meter?.Charge(1 + (key.Length >> 10));
         IndexCursor next = isReverse ? at : at.Next;
         bool exists = !version.Stamp.Id.IsAfter(asOf);
         VisitedAddress = version.Address;
         if (at.Slot.State == VersionState.Superseded || (isReverse && at.Previous?.Slot.State == VersionState.Superseded))
         {
-            IndexCursor after = isReverse ? store.Index.Seek(key, asOf) : store.Index.SeekFrom(at, key, asOf);
-            next = isReverse ? store.Index.Seek(key) : store.Index.SeekFrom(after, key, ChangeId.Latest);
-            KeyVersion? then = store.VersionBefore(after, key);
+            IndexCursor oldest = isReverse ? store.Index.Seek(key).Normalized : at;
+            IndexCursor? found = store.Index.FindVersion(oldest, key, asOf);
+            next = isReverse ? oldest : store.Index.FindVersion(found ?? at, key, ChangeId.Latest)!.Value.Next;
+            KeyVersion? then = found is { } visible ? store[visible.Slot.Address] : null;
             exists = then is not null;
             item = (then ?? version).AsSpan();
             VisitedAddress = (then ?? version).Address;

@@ -12,7 +12,7 @@ internal sealed class VersionIndex(Arena arena)
     /// slots.</summary>
     private const int MinCount = IndexNode.Capacity / 4;
 
-    /// <summary>How many slots <see cref="SeekFrom"/> tries before it searches from the root.</summary>
+    /// <summary>How many slots are tried one by one before a search from the root.</summary>
     private const int NearSlots = 6;
 
     private const int PrefetchSlots = 8;
@@ -32,7 +32,7 @@ internal sealed class VersionIndex(Arena arena)
     {
         get
         {
-            LeafNode last = Root.Edge(isFirst: false);
+            LeafNode last = Root.LastLeaf;
             return new IndexCursor(last, last.Count);
         }
     }
@@ -99,6 +99,32 @@ internal sealed class VersionIndex(Arena arena)
         }
 
         return Seek(key, id).Normalized;
+    }
+
+    /// <summary>Finds a key's newest version at a point in history. The slots' states tell where the key's versions end, so no key is compared unless there
+    /// are many.</summary>
+    /// <param name="from">A slot of the key; earlier ones are ignored.</param>
+    /// <returns>Null if that slot is too new already.</returns>
+    internal IndexCursor? FindVersion(IndexCursor from, ReadOnlySpan<byte> key, ChangeId asOf)
+    {
+        IndexCursor? found = null;
+        for (int i = 0; i < NearSlots; i++)
+        {
+            if (KeyVersion.IdAt(arena, from.Slot.Address).IsAfter(asOf))
+            {
+                return found;
+            }
+
+            if (from.Slot.State != VersionState.Superseded)
+            {
+                return from;
+            }
+
+            found = from;
+            from = from.Next;
+        }
+
+        return Seek(key, asOf).Previous;
     }
 
     /// <summary>Prefetches the version a few slots ahead, for a forward scan.</summary>
@@ -187,7 +213,7 @@ internal sealed class VersionIndex(Arena arena)
     private bool IsAfter(IndexSlot slot, ReadOnlySpan<byte> key, ChangeId id)
     {
         int order = KeyVersion.KeyAt(arena, slot.Address).SequenceCompareTo(key);
-        return order > 0 || (order == 0 && id.Revision != long.MaxValue && new KeyVersion(arena, slot.Address).Stamp.Id.IsAfter(id));
+        return order > 0 || (order == 0 && id.Revision != long.MaxValue && KeyVersion.IdAt(arena, slot.Address).IsAfter(id));
     }
 
     private ReadOnlySpan<byte> KeyAt(IndexNode node, int position)

@@ -63,6 +63,9 @@ internal sealed class VersionStore : IDisposable
     /// <summary>The version created by the event at this position.</summary>
     internal KeyVersion EventAt(long position) => this[Events[position]];
 
+    /// <summary>The id of the version at an address, without decoding the rest.</summary>
+    internal ChangeId IdAt(long address) => KeyVersion.IdAt(_arena, address);
+
     /// <summary>Takes the read lock for a read at the given point in history.</summary>
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal StoreLock.LockScope EnterRead(ChangeId asOf)
@@ -142,56 +145,21 @@ internal sealed class VersionStore : IDisposable
         return low;
     }
 
-    /// <summary>Counts the keys in a range at the given point in history. This method takes the read lock itself.</summary>
-    /// <remarks>The index gives the range's current key count, which is then corrected for the keys created and deleted since <paramref name="asOf"/>. If there
-    /// are more events since <paramref name="asOf"/> than versions in the range, the range is scanned instead. So is a single key.</remarks>
-    internal long Count(in KeyRange range, ChangeId asOf)
+    /// <summary>The live keys that a range has now, in O(log n). The caller must hold the lock.</summary>
+    internal long CountLive(in KeyRange range)
     {
-        long count, first, position;
-        using (EnterRead(asOf))
+        if (range.IsEmpty)
         {
-            (long versions, long liveKeys) = SizeOf(range);
-            (count, position) = (liveKeys, Events.End);
-            first = position > Events.Start && EventAt(position - 1).Stamp.Id.IsAfter(asOf) ? FindEventAfter(asOf) : position;
-            if (position - first > (range.IsOneKey ? 0 : versions))
-            {
-                position = -1;
-            }
+            return 0;
         }
 
-        while (position > first)
+        if (range.IsOneKey)
         {
-            using StoreLock.LockScope scope = EnterRead(asOf);
-            count -= CountCreated(range, ref position, Math.Max(first, position - ReadBatch));
+            return Find(range.Start.Span).IsLive ? 1 : 0;
         }
 
-        return position < 0 ? new RangeScan(this, range, asOf).CountRest() : count;
-    }
-
-    /// <summary>The versions and the live keys that a range has now, in O(log n). The caller must hold the lock.</summary>
-    internal (long Versions, long LiveKeys) SizeOf(in KeyRange range)
-    {
-        (long Versions, long LiveKeys) start = Index.Seek(range.Start.Span).Rank();
-        (long Versions, long LiveKeys) end = range.IsEmpty ? start : (range.End is { } last ? Index.Seek(last.Span) : Index.End).Rank();
-        return (end.Versions - start.Versions, end.LiveKeys - start.LiveKeys);
-    }
-
-    /// <summary>Counts the live keys and bytes of a non-empty range, in small batches. Unlike a scan, this method compares no keys and reads no history. Call
-    /// this method only on the apply thread, and do not change the store until the enumeration ends.</summary>
-    internal IEnumerable<(long Bytes, long Keys)> MeasureLive(KeyRange range)
-    {
-        IndexCursor at = Index.Seek(range.Start.Span).Normalized;
-        for (long left = (range.End is { } end ? Index.Seek(end.Span) : Index.End).Rank().Versions - at.Rank().Versions; left > 0;)
-        {
-            (long bytes, long keys) = (0, 0);
-            for (long last = Math.Max(0, left - RangeScan.KeysPerStep); left > last; left--, at = at.Next)
-            {
-                Index.PrefetchAfter(at);
-                (bytes, keys) = at.Slot.State == VersionState.Live ? (bytes + this[at.Slot.Address].StoredBytes, keys + 1) : (bytes, keys);
-            }
-
-            yield return (bytes, keys);
-        }
+        IndexCursor end = range.End is { } last ? Index.Seek(last.Span) : Index.End;
+        return end.Rank().LiveKeys - Index.Seek(range.Start.Span).Rank().LiveKeys;
     }
 
     /// <summary>Finishes loading a snapshot. The loader appended the events in key order, so this method sorts them by revision.</summary>
@@ -291,19 +259,5 @@ internal sealed class VersionStore : IDisposable
         KvInvariant.Check(slot.State != VersionState.Live, "a live version was reclaimed");
         Index.Remove(at);
         _arena.Free(slot.Address);
-    }
-
-    /// <summary>Walks the event log backwards from <paramref name="position"/> to <paramref name="first"/>. Returns the net change in the range's key count:
-    /// creations minus deletions.</summary>
-    private long CountCreated(in KeyRange range, ref long position, long first)
-    {
-        long created = 0;
-        while (position > first)
-        {
-            KeyVersion version = EventAt(--position);
-            created += version.Version > 1 || !range.Contains(version.Key) ? 0 : version.IsTombstone ? -1 : 1;
-        }
-
-        return created;
     }
 }

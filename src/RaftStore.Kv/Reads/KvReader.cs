@@ -45,6 +45,7 @@ public readonly ref struct KvChangeSpan
 public sealed class KvReader : IDisposable
 {
     private readonly LinkedListNode<KvReader> _registration;
+    private CostMeter? _meter;
     private bool _isDisposed;
 
     internal KvReader(KvView view, ReaderKind kind, long firstChange)
@@ -111,24 +112,25 @@ public sealed class KvReader : IDisposable
             CheckRevision(query.Revision == 0 ? View.Revision : query.Revision);
         }
 
-        return query.Revision <= View.Revision
-            ? new RangeCursor(Store, query, ChangeId.EndOf(View.Revision)) : throw new RevisionCompactedException(query.Revision);
+        if (query.Revision > View.Revision)
+        {
+            throw new RevisionCompactedException(query.Revision);
+        }
+
+        _meter ??= new CostMeter();
+        return new RangeCursor(Store, query, ChangeId.EndOf(View.Revision), _meter);
     }
 
-    /// <summary>Executes a transaction that only reads.</summary>
+    /// <summary>Begins a transaction that only reads. It must not be continued once this reader is disposed.</summary>
     /// <exception cref="ArgumentException">The transaction is invalid or is not read-only.</exception>
-    public KvResult Read(KvTransaction transaction)
+    public ReadOnlyTransaction Read(KvTransaction transaction)
     {
         string? error = TransactionPlan.Read(transaction.Encode(), out TransactionPlan plan);
         View.Demand(error is not null || View.Permissions.IsUnrestricted || plan.IsAllowed(View.Permissions));
         return error is null && !plan.MayWrite
-            ? ReadOnlyTransaction.Read(plan, Store, View)
+            ? new ReadOnlyTransaction(plan, Store, View)
             : throw new ArgumentException(error ?? "The transaction may write.", nameof(transaction));
     }
-
-    /// <summary>Estimates how many keys a transaction or a range delete would visit in its ranges. Scans nothing, and checks no permission.</summary>
-    /// <param name="command">A valid command that is not wrapped in another.</param>
-    public CommandCost EstimateCost(ReadOnlyMemory<byte> command) => new CostEstimator(Store, ChangeId.EndOf(View.Revision)).Estimate(command);
 
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
     /// <param name="revision">The revision after which to start. The starting revision must be at least <c>FirstChange - 1</c>, and at most the view's

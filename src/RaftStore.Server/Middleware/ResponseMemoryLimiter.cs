@@ -60,14 +60,14 @@ internal static class ResponseMemoryLimiter
     /// <summary>Measures the page that a cursor will return, without copying values. Resets the cursor afterwards.</summary>
     /// <param name="maxBytes">The limit for the keys and values together. The page always includes its first item, even if that item alone exceeds the size
     /// limit.</param>
-    public static PageBounds Measure(this RangeCursor cursor, long maxBytes = long.MaxValue)
+    public static async ValueTask<PageBounds> MeasureAsync(this RangeCursor cursor, HttpContext context, long maxBytes = long.MaxValue)
     {
         int items = 0;
         int longest = 0;
         long bytes = 0;
         int lastKeyBytes = 0;
         byte[] lastKey = [];
-        bool isWhole = cursor.Visit((in KvItemSpan item) =>
+        bool isWhole = await cursor.VisitAsync(context.NextTimeSlice, (in KvItemSpan item) =>
         {
             if ((bytes += item.Length) > maxBytes && items > 0)
             {
@@ -98,9 +98,12 @@ internal static class ResponseMemoryLimiter
     public static ValueTask<bool> SendAndYieldAsync(this HttpResponse response) =>
         response.BodyWriter.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAndYieldAsync(response);
 
-    /// <inheritdoc cref="FairQueuing.NextTimeSlice"/>
+    /// <inheritdoc cref="FairQueuing.NextTimeSlice(in ServiceCallContext)"/>
     public static ScanTimeSlice NextTimeSlice(this HttpContext context) =>
-        context.Features.Get<ApiRequest>() is { Fairness: { } fairness } request ? fairness.NextTimeSlice(request.Caller) : default;
+        context.Features.Get<ApiRequest>() is { Fairness: { } fairness } ? fairness.NextTimeSlice(context.ScanCall()) : default;
+
+    /// <summary>The context for a call that may read for long, and so must end when the client leaves.</summary>
+    public static ServiceCallContext ScanCall(this HttpContext context) => ApiRequest.Of(context).Call with { Aborted = context.RequestAborted };
 
     /// <summary>Waits for the request's turn (fair queuing) before a large JSON body is parsed. Parsing a large body is CPU-intensive, so it takes turns with
     /// other expensive work, such as long range scans.</summary>

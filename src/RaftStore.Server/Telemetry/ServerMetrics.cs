@@ -16,7 +16,7 @@ namespace RaftStore.Server.Telemetry;
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ServerMetrics(
-    Meter meter, NodeService node, MemoryUsageService memory, ClientConnections connections, ServerSettings settings, FairQueuing fairness,
+    Meter meter, NodeService node, MemoryUsageService memory, ClientConnections connections, ServerSettings settings, FairQueuing fairness, KvService store,
     AuditLog? audit = null, BackupScheduler? backups = null)
 {
     public void Declare()
@@ -168,6 +168,7 @@ internal sealed class ServerMetrics(
         Level("raftstore_queue_queued_total", "Requests, or slices of scans, that had to wait, by priority `level`.", load => load.Queued);
         Level("raftstore_queue_wait_seconds_total", "The time that those requests waited, by priority `level`.", load => load.Waited.TotalSeconds);
         Level("raftstore_queue_rejected_total", "Requests that left the queue with 429, by priority `level`.", load => load.Rejected);
+        Add("raftstore_request_cost_total", "The metered cost of the requests that this node served, in the unit of requestCostMax.", () => store.TotalCost);
 
         void Level(string name, string help, Func<PriorityLevelStats, double> read) =>
             Add(name, help, "level", () => fairness.Levels.Select(level => (level.Name, read(level.Load))));

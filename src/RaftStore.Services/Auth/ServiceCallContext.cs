@@ -22,6 +22,9 @@ internal readonly record struct ServiceCallContext(Caller Caller, RequiredPermis
     /// <summary>True if the call renews a lease. Lease renewals have priority over ordinary requests.</summary>
     public bool IsRenewal { get; init; }
 
+    /// <summary>Cancelled when the client leaves. A long read then ends with its time slice. Writes go on.</summary>
+    public CancellationToken Aborted { get; init; }
+
     /// <summary>The deadline of this call if it starts at the given time. The start time and the deadline are in milliseconds on the node's clock.</summary>
     public long DeadlineFrom(long nowMs, ServerSettings settings) =>
         Math.Min(DeadlineMs, nowMs + settings.RequestTimeoutMs + (WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));

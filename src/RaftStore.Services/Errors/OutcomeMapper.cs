@@ -33,12 +33,9 @@ internal static class OutcomeMapper
         => new(ProblemType.NotCaughtUp, "This node is loading a snapshot and has no data to serve yet. Ask another node; /v1/status shows the progress.");
 
     /// <summary>The error for a request whose ranges hold too many keys.</summary>
-    public static Problem TooCostly(long cost, int limit) => new(ProblemType.RangeTooLarge,
-        $"This request would visit about {cost} keys, but the setting requestCostMax allows {limit}. A compared key counts {CommandCost.ComparisonWeight} "
-        + "times. Use fewer or smaller ranges, in several requests.")
-    {
-        IsOfThisNode = true,
-    };
+    public static Problem TooCostly(long limit) => new(ProblemType.RangeTooLarge,
+        $"This request costs more than the {limit} that the setting requestCostMax allows, so nothing was changed. A key of a range costs 1 to read or "
+        + "delete, and more to compare or revert. Use fewer or smaller ranges in several requests, or raise the setting.");
 
     /// <summary>The error of a read replica that has joined, but has not caught up yet.</summary>
     public static Problem NewReadReplica() => new(ProblemType.NotCaughtUp, "This read replica is still copying the store. Ask another node, or try again.");
@@ -82,8 +79,9 @@ internal static class OutcomeMapper
         KvStatus.RangeChanged => new Problem(ProblemType.ConditionFailed,
             $"Revision {result.Version} changed the prefix after the preview. Nothing was reverted. Look at a new preview.")
         { StoreRevision = result.Revision },
+        KvStatus.TooCostly => TooCostly(limit: result.Version),
         KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
-            "This compares over a million keys, or needs more of the memory budget than one transaction may take: 16 MiB for the previous values of single "
+            "This needs more of the memory budget than one transaction may take: 16 MiB for the previous values of single "
             + "keys, and 32 MiB or a sixteenth of the quota for its puts. Do it in parts."),
         KvStatus.QuotaReached => new Problem(ProblemType.QuotaReached,
             "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases and locks take the whole quota: delete some, or raise "

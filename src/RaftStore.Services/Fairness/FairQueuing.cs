@@ -57,6 +57,9 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>All levels.</summary>
     public IReadOnlyList<PriorityLevel> Levels { get; }
 
+    /// <summary>The seats of a write that may use its whole allowance again and again, which only its meter can tell. Four of them fill the level.</summary>
+    public long SeatsOfUnknownCost => _writes.Limit / 4;
+
     /// <summary>Admits a write, or the ReadIndex of a linearizable read. The request starts at once if the concurrency limit allows it, and is queued
     /// otherwise.</summary>
     /// <param name="cost">See <see cref="RequestCost"/>.</param>
@@ -84,7 +87,15 @@ internal sealed partial class FairQueuing : IDisposable
     /// client does not count against the concurrency limit.</summary>
     public ScanTimeSlice NextTimeSlice(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
 
-    /// <summary>Waits for a long read's first time slice. Unlike <see cref="NextTimeSlice"/>, this method may reject the request. Call this method only before
+    /// <inheritdoc cref="NextTimeSlice(in Caller)"/>
+    /// <exception cref="OperationCanceledException">The client has left.</exception>
+    public ScanTimeSlice NextTimeSlice(in ServiceCallContext call)
+    {
+        call.Aborted.ThrowIfCancellationRequested();
+        return NextTimeSlice(call.Caller);
+    }
+
+    /// <summary>Waits for a long read's first time slice. Unlike a later one, it may be refused. Call this method only before
     /// the response has begun.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public async ValueTask<Problem?> FirstTimeSliceAsync(ServiceCallContext call)
@@ -151,11 +162,11 @@ internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermi
 
     /// <summary>Releases the call's seats. Call this exactly once.</summary>
     /// <param name="hasSucceeded">True if the write was applied or the read was confirmed.</param>
-    /// <param name="extraCost">See <see cref="RequestCost.Extra"/>.</param>
+    /// <param name="extraCost">See <see cref="RequestCost.SeatsOf"/>.</param>
     public void End(bool hasSucceeded, long extraCost = 0) => (queued?.Seats ?? seats).Release(hasSucceeded, Math.Max(unpaidCost, extraCost));
 }
 
-/// <summary>The result of <see cref="FairQueuing.NextTimeSlice"/>. Await it once. A <c>default</c> instance is already completed.</summary>
+/// <summary>The result of <see cref="FairQueuing.NextTimeSlice(in Caller)"/>. Await it once. A <c>default</c> instance is already completed.</summary>
 internal readonly struct ScanTimeSlice(QueuedRequest? queued) : ICriticalNotifyCompletion
 {
     /// <summary>Used by <c>await</c>.</summary>

@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Kv.History;
 
 namespace RaftStore.Services.Fairness;
 
@@ -10,9 +9,12 @@ internal static class RequestCost
     /// about as long as applying one key.</summary>
     private const int BytesPerSeat = 2 << 10;
 
-    /// <summary>The cost of a range, apart from its <see cref="CommandCost.Writes"/>: the range is counted, and a short result is copied while the entry is
-    /// applied. Even at the lowest concurrency limit, four small ranges can run at once.</summary>
+    /// <summary>The cost of a range, apart from its keys: the range is counted, and a short result is copied while the entry is applied. Even at the lowest
+    /// concurrency limit, four small ranges can run at once.</summary>
     private const int RangeSeats = 64;
+
+    /// <summary>A node can delete about this many keys of a range in the time that it serves one put.</summary>
+    private const int CostPerSeat = 16;
 
     /// <summary>Estimates the cost before the command is proposed.</summary>
     /// <param name="bytes">The length of the encoded command.</param>
@@ -23,18 +25,6 @@ internal static class RequestCost
     public static long Estimate(KvTransaction transaction, int bytes) =>
         Math.Max(1, transaction.Parts + ((long)transaction.Ranges * RangeSeats)) + (bytes / BytesPerSeat);
 
-    /// <summary>Estimates the cost of a revert: that of putting all the keys that it examines.</summary>
-    public static long Estimate(RevertPreview preview) => 1 + preview.Cost + (preview.WrittenBytes / BytesPerSeat);
-
-    /// <summary>How many keys a write really deleted or counted. For a revoked lease, that is known only afterwards.</summary>
-    public static long Extra(in KvResult result)
-    {
-        long keys = result.Deleted;
-        for (int i = 0; i < result.Parts.Count; i++)
-        {
-            keys += Extra(result.Parts[i]);
-        }
-
-        return keys;
-    }
+    /// <summary>Converts the metered cost of a write, <see cref="KvResult.Cost"/>, into seats.</summary>
+    public static long SeatsOf(long cost) => cost / CostPerSeat;
 }

@@ -57,14 +57,13 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             return (null, 0, 0, problem);
         }
 
-        byte[]? firstKey = null;
-        if (query.Cursor is { } cursor && (firstKey = DiffPage.FindKey(read.Reader!, query.Range, cursor)) is null)
+        if (query.Cursor?.BelongsTo(query.Range) == false)
         {
             return (null, 0, 0, new Problem(ProblemType.InvalidCursor,
                 "The cursor belongs to another diff. Keep the range, pass the first page's revisions as 'from' and 'to', or start again without it."));
         }
 
-        DiffPage page = new(read.Reader!, query.Range, (from, to), query.MaxKeys, query.KeysOnly, firstKey);
+        DiffPage page = new(read.Reader!, query.Range, (from, to), query.MaxKeys, query.KeysOnly, query.Cursor);
         await RunAsync(call, page.Step);
         return (page, from, to, null);
     }
@@ -102,7 +101,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         }
 
         RevertCommand command = new(prefix, revision, unchangedSince ?? long.MaxValue);
-        ChangeOutcome outcome = await store.RevertAsync(call, command, preview is null ? 1 : RequestCost.Estimate(preview), preview?.PutBytes ?? 0);
+        ChangeOutcome outcome = await store.RevertAsync(call, command, 1 + RequestCost.SeatsOf(preview?.Cost ?? 0), preview?.PutBytes ?? 0);
         KvResult result = outcome.Result;
         return outcome.Problem is null
             ? (new RevertResponse(result.Revision, revision, result.Version, result.Deleted, preview?.Leased ?? 0, preview?.LeasedKeys ?? []), null)
@@ -156,11 +155,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         RevertPreview preview = new(read.Reader!, prefix, revision);
         int maxCost = read.View!.Limits.MaxRequestCost;
         await RunAsync(call, () => preview.Step() && preview.Cost <= maxCost);
-        return preview.Cost <= maxCost ? (preview, null) : (null, new Problem(ProblemType.RangeTooLarge,
-            $"This revert would visit more than the {maxCost} keys that the setting requestCostMax allows. Revert longer prefixes, one at a time.")
-        {
-            IsOfThisNode = true,
-        });
+        return preview.Cost <= maxCost ? (preview, null) : (null, OutcomeMapper.TooCostly(maxCost) with { IsOfThisNode = true });
     }
 
     /// <param name="moment">Null for now.</param>
@@ -174,7 +169,10 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     {
         for (int steps = 1; step(); steps++)
         {
-            await (steps % StepsPerTimeSlice == 0 ? fairness.NextTimeSlice(call.Caller) : default);
+            if (steps % StepsPerTimeSlice == 0)
+            {
+                await fairness.NextTimeSlice(call);
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 using DotNext.Threading;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Inspection;
 
@@ -23,9 +24,6 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     /// <summary>The maximum number of cached scan results, which is enough for a few open dashboards.</summary>
     private const int MaxCached = 8;
 
-    /// <summary>A scan pauses after this many keys (less than a millisecond of work), so that it does not delay requests.</summary>
-    private const int KeysPerSlice = 4096;
-
     /// <summary>A page ends once its keys have this many bytes.</summary>
     private const int MaxPageBytes = 256 << 10;
 
@@ -36,34 +34,38 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     /// entry. At an earlier revision, it may scan these keys.</summary>
     /// <param name="revision">A readable revision above 0.</param>
     /// <param name="from">The first key to consider; empty for the first page.</param>
-    /// <param name="next">The value of <paramref name="from"/> for the next page; null on the last page.</param>
-    public static List<PrefixNode> List(KvReader reader, long revision, byte[] prefix, byte[] from, int limit, out byte[]? next)
+    /// <returns>The entries, and the value of <paramref name="from"/> for the next page, which is null on the last page.</returns>
+    public static async ValueTask<(List<PrefixNode> Entries, byte[]? Next)> ListAsync(
+        KvReader reader, long revision, byte[] prefix, byte[] from, int limit, Func<ScanTimeSlice> nextSlice)
     {
         KeyRange all = KeyRange.Prefix(prefix);
         List<PrefixNode> entries = [];
         int bytes = 0;
         ReadOnlyMemory<byte>? start = from.AsSpan().SequenceCompareTo(prefix) > 0 ? from : prefix;
-        while (start is not null && First(reader, new RangeQuery(all with { Start = start.Value }) { Revision = revision }) is { } first)
+        while (start is not null)
         {
+            RangeQuery rest = new(all with { Start = start.Value }) { Revision = revision };
+            if (await FirstAsync(reader, rest, nextSlice) is not { } first)
+            {
+                break;
+            }
+
             (int length, bool isPrefix) = LevelOf(first.Key, prefix.Length);
             byte[] name = first.Key[..length];
             if (entries.Count == limit || bytes >= MaxPageBytes)
             {
-                next = name;
-                return entries;
+                return (entries, name);
             }
 
             KeyRange below = isPrefix ? KeyRange.Prefix(name) : KeyRange.Only(name);
-            entries.Add(isPrefix ? new PrefixNode(name, IsPrefix: true, Count(reader, revision, below), Bytes: null) : first);
-            (start, bytes) = (below.End, bytes + length);
+            long keys = await reader.Read(rest with { Range = below }).CountAsync(nextSlice);
+            entries.Add(isPrefix ? new PrefixNode(name, IsPrefix: true, keys, Bytes: null) : first);
+            start = below.End;
+            bytes += length;
         }
 
-        next = null;
-        return entries;
+        return (entries, null);
     }
-
-    /// <summary>Counts the keys of a range at a readable revision above 0.</summary>
-    public static long Count(KvReader reader, long revision, KeyRange range) => reader.Read(new RangeQuery(range) { Revision = revision }).Count();
 
     /// <summary>Measures a prefix exactly, or returns a cached result. Scans run one at a time, and release the store's lock every 256 keys.</summary>
     public async Task<PrefixUsage> MeasureAsync(KvReader reader, byte[] prefix, CancellationToken cancellationToken)
@@ -99,24 +101,24 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     {
         // Skip the levels that all keys share, such as Kubernetes' "/registry/".
         RangeQuery all = new(range);
-        ReadOnlySpan<byte> first = First(reader, all)?.Key;
-        int shared = first[..first.CommonPrefixLength(First(reader, all with { IsDescending = true })?.Key)].LastIndexOf((byte)'/') + 1;
+        RangeQuery one = all with { Limit = 1, KeysOnly = true };
+        ReadOnlySpan<byte> first = reader.Read(one).Items().FirstOrDefault().Key.Span;
+        ReadOnlySpan<byte> last = reader.Read(one with { IsDescending = true }).Items().FirstOrDefault().Key.Span;
+        int shared = first[..first.CommonPrefixLength(last)].LastIndexOf((byte)'/') + 1;
         LargestPrefixTracker parts = new(Math.Max(shared, range.Start.Length));
         RangeCursor cursor = reader.Read(all);
-        int left = KeysPerSlice;
-        while (!cursor.Visit((in KvItemSpan item) => left-- > 0 && parts.Add(item)))
+        while (!cursor.VisitSlice(parts.Add))
         {
             await Task.Delay(TimeSpan.FromMilliseconds(1), time, cancellationToken);
-            left = KeysPerSlice;
         }
 
         return parts.Finish(reader.View.Revision);
     }
 
-    private static PrefixNode? First(KvReader reader, RangeQuery query)
+    private static async ValueTask<PrefixNode?> FirstAsync(KvReader reader, RangeQuery query, Func<ScanTimeSlice> nextSlice)
     {
         PrefixNode? first = null;
-        reader.Read(query).Visit((in KvItemSpan item) =>
+        await reader.Read(query).VisitAsync(nextSlice, (in KvItemSpan item) =>
         {
             first = new PrefixNode(item.Key.ToArray(), IsPrefix: false, Keys: 1, item.Length);
             return false;

@@ -24,6 +24,11 @@ internal sealed class KvService(
     /// entry.</summary>
     private const int TransactionOverheadBytes = 16 << 10;
 
+    private long _totalCost;
+
+    /// <summary>The sum of <see cref="KvResult.Cost"/> over the requests of this node's clients.</summary>
+    public long TotalCost => Volatile.Read(ref _totalCost);
+
     /// <summary>The node's memory budget for responses.</summary>
     public MemoryLimiter Responses => host.Budget.Responses;
 
@@ -76,7 +81,7 @@ internal sealed class KvService(
     }
 
     /// <summary>A variant of <see cref="ReadAsync"/> for reads that may visit many keys. The caller resumes on the thread pool once fair queuing lets the scan
-    /// run (see <see cref="FairQueuing.NextTimeSlice"/>).</summary>
+    /// run (see <see cref="FairQueuing.NextTimeSlice(in Caller)"/>).</summary>
     public async ValueTask<ReadOutcome> ScanAsync(ServiceCallContext call, ReadConstraints constraints)
     {
         call = call with { DeadlineMs = DeadlineOf(call) };
@@ -114,8 +119,7 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
-        int ranges = typeof(TCommand) == typeof(DeleteRangeCommand) ? 1 : 0;
-        return ProposeAsync(call, encoded, RequestCost.Estimate<TCommand>(encoded.Length), ranges, command.ValueBytes > 0, resumeOn);
+        return ProposeAsync(call, encoded, RequestCost.Estimate<TCommand>(encoded.Length), command.ValueBytes > 0, resumeOn);
     }
 
     /// <summary>Proposes a revert, and waits for its outcome.</summary>
@@ -128,7 +132,7 @@ internal sealed class KvService(
             return ValueTask.FromResult(RefuseWrite(RefusalReason.NodeQuota));
         }
 
-        return ProposeAsync(call, command.Encode(), seats, ranges: 0, hasValues: true, ContinuationThread.ThreadPool);
+        return ProposeAsync(call, command.Encode(), seats, hasValues: true, ContinuationThread.ThreadPool);
     }
 
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
@@ -152,7 +156,12 @@ internal sealed class KvService(
         {
             using KvReader? before = Replica.OpenReader();
             long cost = RequestCost.Estimate(transaction, command.Length);
-            ChangeOutcome written = await ProposeAsync(call, command, cost, transaction.Ranges, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
+            if (transaction.ComparesRanges)
+            {
+                cost = Math.Max(cost, fairness.SeatsOfUnknownCost);
+            }
+
+            ChangeOutcome written = await ProposeAsync(call, command, cost, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
             return Noted(WithReader(written, before));
         }
 
@@ -162,13 +171,14 @@ internal sealed class KvService(
             return new ChangeOutcome(default, read.Problem);
         }
 
-        if (transaction.Ranges > 0 && CheckCost(command) is { } tooCostly)
+        ReadOnlyTransaction reading = read.Reader!.Read(transaction);
+        KvResult result;
+        while (!reading.TryFinish(out result))
         {
-            // A caller without permission must not learn how many keys the ranges have.
-            return new ChangeOutcome(default, MayPropose(call.Caller, command) ? tooCostly : Authorizer.Refuse(isAuthenticated: true));
+            await fairness.NextTimeSlice(call);
         }
 
-        KvResult result = read.Reader!.Read(transaction);
+        Count(result);
         return Noted(WithReader(new ChangeOutcome(result, OutcomeMapper.OfResult(result)), read.Reader));
 
         ChangeOutcome Noted(ChangeOutcome outcome)
@@ -274,53 +284,21 @@ internal sealed class KvService(
         return command.ValueBytes <= HardLimits.MaxValueBytes ? null : ValueTooLong();
     }
 
-    /// <summary>Checks the cost of a write before it is proposed. Once it is in the log, every node must apply it, and all later writes wait.</summary>
-    /// <returns>Null if the write is within the limit.</returns>
-    private async ValueTask<Problem?> CheckCostAsync(ServiceCallContext call, ReadOnlyMemory<byte> command, int ranges)
-    {
-        // This node may be behind. Catch up before refusing a write, and before admitting one whose ranges multiply the keys that this node lacks.
-        if (ranges == 1 && CheckCost(command) is null)
-        {
-            return null;
-        }
-
-        RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call), ContinuationThread.ThreadPool, call.WaitsForLeader);
-        return OutcomeMapper.BeforeWrite(unsure) ?? CheckCost(command);
-    }
-
-    private Problem? CheckCost(ReadOnlyMemory<byte> command)
-    {
-        if (EstimateCost(command) is not { } cost || View?.Limits.MaxRequestCost is not { } maxCost)
-        {
-            return OutcomeMapper.Loading();
-        }
-
-        return cost.Keys <= maxCost ? null : OutcomeMapper.TooCostly(cost.Keys, maxCost);
-    }
-
     /// <param name="command">A transaction or a range delete.</param>
     /// <returns>The cost in this node's latest state; null while the node loads a snapshot.</returns>
-    private CommandCost? EstimateCost(ReadOnlyMemory<byte> command)
+    private void Count(in KvResult result)
     {
-        using KvReader? reader = Replica.OpenReader();
-        try
+        if (result.Cost > 0)
         {
-            return reader?.EstimateCost(command);
-        }
-        catch (RevisionCompactedException)
-        {
-            // A snapshot has just replaced the reader's state.
-            return null;
+            Interlocked.Add(ref _totalCost, result.Cost);
         }
     }
 
     /// <summary>Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ChangeOutcome> ProposeAsync(
-        ServiceCallContext call, ReadOnlyMemory<byte> unguarded, long seats, int ranges, bool hasValues, ContinuationThread resumeOn)
+        ServiceCallContext call, ReadOnlyMemory<byte> unguarded, long seats, bool hasValues, ContinuationThread resumeOn)
     {
-        // Estimating very many ranges is work that must wait for its turn. They take all seats anyway.
-        seats += ranges is > 0 and <= KvTransaction.MaxOperations ? EstimateCost(unguarded)?.Writes ?? 0 : 0;
         AdmissionTicket admission = fairness.Admit(call, seats, unguarded.Length);
         if (admission.Queued is not null)
         {
@@ -359,15 +337,6 @@ internal sealed class KvService(
                 }
             }
 
-            if (ranges > 0)
-            {
-                call = call with { DeadlineMs = DeadlineOf(call) };
-                if (await CheckCostAsync(call, unguarded, ranges) is { } tooCostly)
-                {
-                    return new ChangeOutcome(default, tooCostly);
-                }
-            }
-
             if (command.Length > Replica.MaxCommandBytes)
             {
                 return new ChangeOutcome(default, new Problem(ProblemType.ValueTooLarge,
@@ -376,7 +345,8 @@ internal sealed class KvService(
 
             WriteOutcome written = await Replica.WriteAsync(command, DeadlineOf(call), resumeOn, call.WaitsForLeader);
             isApplied = written.Certainty == WriteCertainty.Applied;
-            extraCost = admission.Queued is null ? 0 : RequestCost.Extra(written.Result);
+            extraCost = RequestCost.SeatsOf(written.Result.Cost);
+            Count(written.Result);
             return OutcomeOf(call, written);
         }
         finally

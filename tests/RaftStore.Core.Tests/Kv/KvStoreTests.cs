@@ -117,7 +117,7 @@ public sealed class KvStoreTests
             Apply(PutCommand.Encode(Bytes.Of(key), "v"u8));
         }
 
-        Assert.Equal(new KvResult(KvStatus.Done, 6, 0, 2, null), Apply(DeleteRangeCommand.Encode(Bytes.Range("b", "d"))));
+        Assert.Equal(new KvResult(KvStatus.Done, 6, 0, 2, null) { Cost = 2 }, Apply(DeleteRangeCommand.Encode(Bytes.Range("b", "d"))));
         Assert.Equal(["a", "d"], Keys(6));
         Assert.Equal(["a", "b", "c", "d"], Keys(5));
         Assert.Equal(new KvResult(KvStatus.Done, 7, 0, 2, null), Apply(DeleteRangeCommand.Encode(Bytes.Range("", null))));

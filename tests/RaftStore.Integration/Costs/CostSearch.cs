@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace RaftStore.Integration.Costs;
 
 /// <summary>Climbs towards the requests that cost most for their size. It keeps the worst of each kind, so that one fault does not hide the others.</summary>
-internal sealed class CostSearch(CostMeter meter, int seed, Action<string> report)
+internal sealed class CostSearch(TrialRunner runner, int seed, Action<string> report)
 {
     /// <summary>Most requests need no new store, so several run on each.</summary>
     private const int RequestsPerStore = 6;
@@ -34,7 +34,7 @@ internal sealed class CostSearch(CostMeter meter, int seed, Action<string> repor
 
             if (clock.Elapsed >= nextReport)
             {
-                report($"{clock.Elapsed.TotalSeconds:F0} s, {meter.Runs} requests. {Worst.First()}");
+                report($"{clock.Elapsed.TotalSeconds:F0} s, {runner.Runs} requests. {Worst.First()}");
                 nextReport += TimeSpan.FromSeconds(15);
             }
         }
@@ -53,7 +53,7 @@ internal sealed class CostSearch(CostMeter meter, int seed, Action<string> repor
                 Scenario smaller = trial.Scenario.With(factor, trial.Scenario[factor] / divisor);
                 if (smaller.IsValid && (divisor == int.MaxValue || smaller.Has(factor)))
                 {
-                    Trial tried = await meter.ConfirmAsync(await meter.RunAsync(smaller, trial.Resource), threshold, repeats: 1);
+                    Trial tried = await runner.ConfirmAsync(await runner.RunAsync(smaller, trial.Resource), threshold, repeats: 1);
                     trial = tried.Score > threshold ? tried : trial;
                 }
             }
@@ -64,7 +64,7 @@ internal sealed class CostSearch(CostMeter meter, int seed, Action<string> repor
 
     private async Task<Trial[]> KeepAsync(Scenario scenario)
     {
-        Trial[] trials = await meter.RunAsync(scenario);
+        Trial[] trials = await runner.RunAsync(scenario);
         foreach (Resource resource in Enum.GetValues<Resource>())
         {
             (Call, Factor, Resource) kind = (scenario.Call, Scenario.Parts.MaxBy(part => scenario[part]), resource);
@@ -74,7 +74,7 @@ internal sealed class CostSearch(CostMeter meter, int seed, Action<string> repor
                 continue;
             }
 
-            Trial trial = trials[(int)resource] = await meter.ConfirmAsync(trials[(int)resource]);
+            Trial trial = trials[(int)resource] = await runner.ConfirmAsync(trials[(int)resource]);
             _worst[kind] = trial.Score >= record ? trial : _worst[kind];
             if (trial.Score > 1)
             {

@@ -1,6 +1,8 @@
+using RaftStore.Etcd;
+
 namespace RaftStore.Integration.Costs;
 
-/// <summary>No request may take much more than its size and the node's estimate explain. docs/verification.md describes the search.</summary>
+/// <summary>No request may take much more than its size and its metered cost explain. docs/verification.md describes the search.</summary>
 public sealed class CostTests(ITestOutputHelper output)
 {
     /// <summary>Half the default, which keeps each admitted request short.</summary>
@@ -20,11 +22,11 @@ public sealed class CostTests(ITestOutputHelper output)
     [MemberData(nameof(Known))]
     public async Task KnownRequest_OnRealNodes_StaysWithinItsBounds(string scenario)
     {
-        using CostMeter meter = new(Environment.GetEnvironmentVariable("SCENARIO") is null ? 20_000 : SearchCostLimit);
+        using TrialRunner runner = new(Environment.GetEnvironmentVariable("SCENARIO") is null ? 20_000 : SearchCostLimit);
         List<Trial> trials = [];
-        foreach (Trial trial in await meter.RunAsync(Scenario.Parse(scenario)))
+        foreach (Trial trial in await runner.RunAsync(Scenario.Parse(scenario)))
         {
-            trials.Add(await meter.ConfirmAsync(trial));
+            trials.Add(await runner.ConfirmAsync(trial));
         }
 
         output.WriteLine(string.Join('\n', trials));
@@ -32,12 +34,57 @@ public sealed class CostTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public async Task Writes_OnAMillionMostlyDeletedKeys_HoldUpOthersForAtMostTwoSecondsOfCpu()
+    {
+        const int Keys = 1_000_000, Gap = 4000;
+        using MeteredCluster cluster = new(Kv.KvLimits.Default.MaxRequestCost, maxMemory: "4GiB");
+        await cluster.StartAsync();
+        AccountClient root = cluster.Root;
+        await root.WriteAsync(Enumerable.Range(0, Keys).Select(key => Operations.Put($"t/{key:D7}", new byte[16])), bytesEach: 64);
+        long filled = (await root.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Key(0) })).Header!.Revision;
+        Compare compare = new() { Key = Key(0), RangeEnd = Key(Keys), Result = CompareResult.Greater };
+        RequestOp compares = new() { RequestTxn = new() { Compare = [.. Enumerable.Repeat(compare, 10)] } };
+        RequestOp read = new() { RequestRange = new() { Key = Key(0), RangeEnd = Key(Keys), Limit = 1, SortTarget = SortTarget.Value } };
+        (string Name, bool IsAccepted, Func<Task> Send)[] writes =
+        [
+            ("compare all keys", false, () => TransactAsync([compares])),
+            ("delete most keys", true, () => TransactAsync(Enumerable.Range(0, Keys / Gap).Select(i => Delete((i * Gap) + 1, (i + 1) * Gap)))),
+            ("compare 1,190 times", true, () => TransactAsync(Enumerable.Repeat(compares, 119))),
+            ("compare 5,900 times", false, () => TransactAsync(Enumerable.Repeat(compares, 590))),
+            ("sort 5,900 times", true, () => TransactAsync(Enumerable.Repeat(read, 5900))),
+            ("set a quota", true, () => root.JsonAsync(HttpMethod.Put, "/v1/quotas?prefix=t/", new { maxKeys = Keys })),
+            ("revert all keys", false, () => RevertAsync("t/")),
+            ("revert 100,000 keys", true, () => RevertAsync("t/00")),
+            ("delete 5,900 times", true, () => TransactAsync(Enumerable.Repeat(Delete(0, Keys), 5900))),
+        ];
+        List<string> failures = [];
+        foreach ((string name, bool isAccepted, Func<Task> send) in writes)
+        {
+            (string? refusal, double blockingMs) = await cluster.BlockAsync(send);
+            output.WriteLine($"{name}: {blockingMs:F0} ms. {refusal}");
+            bool isAsExpected = isAccepted ? refusal is null : refusal?.Contains("requestCostMax") == true;
+            if (!isAsExpected || blockingMs > 2000)
+            {
+                failures.Add(name);
+            }
+        }
+
+        Assert.Empty(failures);
+
+        static ReadOnlyMemory<byte> Key(int number) => EtcdCaller.Bytes($"t/{number:D7}");
+        static RequestOp Delete(int start, int end) => new() { RequestDeleteRange = new() { Key = Key(start), RangeEnd = Key(end) } };
+        Task RevertAsync(string prefix) => root.JsonAsync(HttpMethod.Post, $"/v1/revert?prefix={prefix}", new { to = $"{filled}" });
+        Task TransactAsync(IEnumerable<RequestOp> operations) =>
+            root.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = Operations.Nest([.. operations, Operations.Put("written", new byte[1])]) });
+    }
+
+    [Fact]
     public async Task RandomRequests_OnRealNodes_StayWithinTheirBounds()
     {
         Assert.SkipUnless(Environment.GetEnvironmentVariable("SCENARIO") is null, "SCENARIO names the requests to measure.");
         (int seed, TimeSpan time) = (Knobs.Seed, TimeSpan.FromSeconds(Knobs.Number("SEARCH_SECONDS") ?? 300));
-        using CostMeter meter = new(SearchCostLimit);
-        CostSearch search = new(meter, seed, output.WriteLine);
+        using TrialRunner runner = new(SearchCostLimit);
+        CostSearch search = new(runner, seed, output.WriteLine);
         await search.SearchAsync(time * 0.75);
 
         Trial[] found = [.. search.Worst.Where(trial => trial.Score > 1).DistinctBy(trial => trial.Scenario)];
@@ -48,11 +95,11 @@ public sealed class CostTests(ITestOutputHelper output)
             shrunk.Add(await search.ShrinkAsync(trial, time * 0.25 / worst.Length));
         }
 
-        output.WriteLine($"SEED={seed}: {meter.Runs} requests. Deleting a key takes {meter.KeyMs * 1000:F1} µs. The worst for each resource:");
+        output.WriteLine($"SEED={seed}: {runner.Runs} requests. Deleting a key takes {runner.KeyMs * 1000:F1} µs. The worst for each resource:");
         output.WriteLine(string.Join('\n', search.Worst.DistinctBy(trial => trial.Resource)));
         output.WriteLine($"Shrunk:\n{string.Join('\n', shrunk)}");
         Assert.True(found.Length == 0, $"SEED={seed}. Repeat one with SCENARIO='…':\n{string.Join('\n', shrunk.Concat(found.Skip(MaxShrunk)))}");
-        Assert.True(meter.Refusals.Count < meter.Runs / 4, $"Too few requests were admitted:\n{string.Join('\n', meter.Refusals.Distinct())}");
-        output.WriteLine($"{meter.Refusals.Count} refusals:\n{string.Join('\n', meter.Refusals.Distinct().Take(10))}");
+        Assert.True(runner.Refusals.Count < runner.Runs / 4, $"Too few requests were admitted:\n{string.Join('\n', runner.Refusals.Distinct())}");
+        output.WriteLine($"{runner.Refusals.Count} refusals:\n{string.Join('\n', runner.Refusals.Distinct().Take(10))}");
     }
 }

@@ -1,20 +1,18 @@
-using System.Text.Json;
-using System.Text.RegularExpressions;
 using Grpc.Core;
 using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Integration.Costs;
 
-/// <summary>Two real nodes with users, which run scenarios. A request's refusal under the lowest cost limit tells its estimate.</summary>
-internal sealed partial class MeteredCluster(int costLimit) : IDisposable
+/// <summary>Two real nodes with users, which run scenarios.</summary>
+internal sealed class MeteredCluster(int costLimit, string maxMemory = "256MiB") : IDisposable
 {
     /// <summary>A put is sent each time a node has used this much CPU time, so that the puts add little to it however slow the machine is.</summary>
     private const double ProbeEveryMs = 10;
 
     private static readonly RangeRequest SmallRead = new() { Key = Bytes("probe") };
 
-    private readonly TestCluster _cluster = new(2, "--max-memory", "256MiB", "--election-timeout-min", "3s", "--election-timeout-max", "4s",
+    private readonly TestCluster _cluster = new(2, "--max-memory", maxMemory, "--election-timeout-min", "3s", "--election-timeout-max", "4s",
         "--request-timeout", "60s");
 
     private AccountClient[] _roots = [], _tenants = [];
@@ -28,6 +26,8 @@ internal sealed partial class MeteredCluster(int costLimit) : IDisposable
 
     public string Logs => _cluster.Logs;
 
+    public AccountClient Root => _roots[0];
+
     public async Task StartAsync()
     {
         _cluster.Nodes.ToList().ForEach(node => node.Start());
@@ -35,6 +35,7 @@ internal sealed partial class MeteredCluster(int costLimit) : IDisposable
         using AccountClient anonymous = new(_cluster.Nodes[0].ClientAddress, null);
         _roots = Connect(await anonymous.EnableAuthAsync());
         _tenants = Connect(await _roots[0].AddUserAsync(GeneratedStore.User));
+        await Root.JsonAsync(HttpMethod.Patch, "/v1/cluster/settings", new { requestCostMax = costLimit });
         _meters = [.. _cluster.Nodes.Select(node => new ProcessMeter(node.Process.Id))];
         _freshBytes = _meters.Max(meter => meter.ResidentBytes);
 
@@ -51,17 +52,20 @@ internal sealed partial class MeteredCluster(int costLimit) : IDisposable
         GeneratedRequest request = new(scenario, _store);
         using WatchStream watches = new(_tenants[0]);
         await watches.CreateAsync(scenario.Call == Call.Watch ? [] : request.Watches);
-        await SetLimitAsync(scenario.Call is Call.Txn or Call.Delete ? 1 : costLimit);
         Usage usage = await MeasureAsync(scenario, request, watches);
-        await SetLimitAsync(costLimit);
-        if (Estimate().Match(usage.Refusal ?? "") is { Success: true } refused)
-        {
-            usage = await MeasureAsync(scenario, request, watches);
-            usage = usage with { Estimate = Estimate().IsMatch(usage.Refusal ?? "") ? 0 : long.Parse(refused.Groups[1].Value) };
-        }
 
         _storeKind = scenario.Changes == 0 && scenario.Call != Call.RevokeLease ? scenario.Store : null;
         return usage;
+    }
+
+    /// <summary>Sends a request, and returns its error and the most CPU time that passed on a node while another put waited.</summary>
+    public async Task<(string? Refusal, double BlockingMs)> BlockAsync(Func<Task> send)
+    {
+        await CatchUpAsync();
+        await QuietAsync();
+        Task<string?> work = RefusalOfAsync(send());
+        double blockingMs = await ProbeAsync(work);
+        return (await work, blockingMs);
     }
 
     public void Dispose()
@@ -70,16 +74,11 @@ internal sealed partial class MeteredCluster(int costLimit) : IDisposable
         _cluster.Dispose();
     }
 
-    [GeneratedRegex(@"about (\d+) keys, but the setting requestCostMax")]
-    private static partial Regex Estimate();
-
-    private Task<JsonElement> SetLimitAsync(int requestCostMax) =>
-        _roots[0].JsonAsync(HttpMethod.Patch, "/v1/cluster/settings", new { requestCostMax });
-
     private async Task<Usage> MeasureAsync(Scenario scenario, GeneratedRequest request, WatchStream watches)
     {
         await CatchUpAsync();
         await QuietAsync();
+        long cost = await CostAsync();
         double[] allocated = await AllocatedAsync();
         Array.ForEach(_meters, meter => meter.ResetPeak());
         long[] resident = [.. _meters.Select(meter => meter.ResidentBytes)];
@@ -88,9 +87,10 @@ internal sealed partial class MeteredCluster(int costLimit) : IDisposable
 
         Task<string?> work = Task.Run(WorkAsync);
         double blockingMs = await ProbeAsync(work);
-        return new Usage(0, await work, request.RequestBytes, request.ResponseBytes + watches.ResponseBytes, CpuSince(cpu), blockingMs,
+        Usage usage = new(0, await work, request.RequestBytes, request.ResponseBytes + watches.ResponseBytes, CpuSince(cpu), blockingMs,
             (await AllocatedAsync()).Zip(allocated, (after, before) => after - before).Max(),
             _meters.Zip(resident, (meter, before) => meter.PeakBytes - before).Max());
+        return usage with { Cost = await CostAsync() - cost };
 
         async Task<string?> WorkAsync()
         {
@@ -158,6 +158,8 @@ internal sealed partial class MeteredCluster(int costLimit) : IDisposable
     });
 
     private Task<double[]> AllocatedAsync() => Task.WhenAll(_roots.Select(async root => (await root.MetricsAsync())["dotnet_gc_allocated_bytes_total"]));
+
+    private async Task<long> CostAsync() => (long)(await Root.MetricsAsync())["raftstore_request_cost_total"];
 
     private double[] Cpu() => [.. _meters.Select(meter => meter.CpuMs)];
 

@@ -17,9 +17,9 @@ internal enum Resource
 }
 
 /// <summary>What one request took on the node that it strained most.</summary>
-/// <param name="Estimate">The node's estimate in keys; 0 if it has none, or refused the request for its cost.</param>
+/// <param name="Cost">What the node's meter charged, even if it refused the request.</param>
 /// <param name="Refusal">The node's error; null if it admitted the request.</param>
-internal sealed record Usage(long Estimate, string? Refusal, long RequestBytes, long ResponseBytes, double CpuMs, double BlockingMs, double AllocatedBytes,
+internal sealed record Usage(long Cost, string? Refusal, long RequestBytes, long ResponseBytes, double CpuMs, double BlockingMs, double AllocatedBytes,
     long RisenBytes)
 {
     /// <summary>A request may take this many times as much as its size explains.</summary>
@@ -45,7 +45,7 @@ internal sealed record Usage(long Estimate, string? Refusal, long RequestBytes, 
     public double Score(Resource resource, Scenario scenario, double keyMs)
     {
         // Responses, lists and watches take turns with other requests, so they are no excuse for making a put wait.
-        long exclusive = BaseKeys + Estimate + (RequestBytes / BytesPerKey) + (scenario.Call == Call.RevokeLease ? scenario.LeasedKeys : 0);
+        long exclusive = BaseKeys + Cost + (RequestBytes / BytesPerKey);
         long size = exclusive + (ResponseBytes / BytesPerKey) + UnlimitedKeys(scenario);
         return resource switch
         {
@@ -57,15 +57,18 @@ internal sealed record Usage(long Estimate, string? Refusal, long RequestBytes, 
         };
     }
 
-    public override string ToString() => $"estimate {Estimate}, {RequestBytes} B in, {ResponseBytes} B out: CPU {CpuMs:F0} ms, blocking {BlockingMs:F0} ms, "
+    public override string ToString() => $"cost {Cost}, {RequestBytes} B in, {ResponseBytes} B out: CPU {CpuMs:F0} ms, blocking {BlockingMs:F0} ms, "
         + $"{AllocatedBytes / (1 << 20):F0} MiB allocated, memory +{RisenBytes >> 20} MiB{(Refusal is null ? "" : $", refused: {Refusal}")}";
 
-    /// <summary>The work without an estimate (docs/reference/limits.md): one pass of a list, and each change once for each watch that covers it.</summary>
+    /// <summary>The work without a limit (docs/reference/limits.md): one pass of a list or of a write's read of the past,
+    /// and each change once for each watch that covers it.</summary>
     private static long UnlimitedKeys(Scenario scenario) => scenario.Call switch
     {
         Call.List => scenario.History * scenario.RangeKeys / scenario.Keys,
         Call.Watch => (scenario[Factor.Watches] * KeysPerNewWatch)
             + (scenario.Has(Factor.InThePast) ? scenario[Factor.Watches] * scenario.History / scenario.Prefixes : 0),
+        Call.Txn when scenario.Has(Factor.InThePast) && scenario.Changes > 0 =>
+            (scenario[Factor.Reads] * scenario.History * scenario.RangeKeys / scenario.Keys) + (scenario[Factor.Watches] * scenario.Changes),
         _ => scenario.Has(Factor.WatchElsewhere) ? 0 : scenario[Factor.Watches] * scenario.Changes / scenario.Prefixes,
     };
 }

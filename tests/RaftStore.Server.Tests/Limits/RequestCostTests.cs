@@ -39,7 +39,7 @@ public sealed class RequestCostTests : IAsyncLifetime
         TxnRequest[] costly =
         [
             new() { Compare = [compare, compare], Success = [delete] },
-            new() { Failure = [delete, new() { RequestTxn = new() { Compare = [compare], Success = [delete] } }] },
+            new() { Success = [delete, new() { RequestTxn = new() { Compare = [compare], Success = [read] } }] },
             new() { Success = [read, read, read] },
         ];
 

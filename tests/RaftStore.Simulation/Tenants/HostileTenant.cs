@@ -43,7 +43,10 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
     {
         // Each run leaves out some actions, so that the others go further (swarm testing).
         Func<Task>[] all =
-            [FillAsync, FloodAsync, FloodAsync, TransactAsync, WatchAsync, WatchAsync, RenewAsync, DrainAsync, TrespassAsync, TryLimitsAsync, UndoAsync];
+        [
+            FillAsync, FloodAsync, FloodAsync, TransactAsync, CountAsync, WatchAsync, WatchAsync, RenewAsync, DrainAsync, TrespassAsync, TryLimitsAsync,
+            UndoAsync,
+        ];
         Func<Task>[] actions = [FloodAsync, .. all.Where(_ => !_random.OneIn(3))];
         for (int i = 0; i < Workers; i++)
         {
@@ -147,6 +150,47 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
         operations.Delete(new DeleteCommand(Bytes(KeyOf(0))));
         (_, Problem? problem) = await Client.WriteAsync(new KvTransaction(compares, operations, new KvOperations()));
         context.World.Coverage.Hit("costly request refused", problem?.Type == ProblemType.RangeTooLarge ? 1 : 0);
+    });
+
+    /// <summary>Counts and compares its keys in a read-only transaction, while writes are applied between the time slices.</summary>
+    private async Task CountAsync() => await Client.CallAsync<bool>(async (host, call) =>
+    {
+        using ReadOutcome read = await host.Store.ScanAsync(call, default);
+        if (read.Reader is not { } reader)
+        {
+            return default;
+        }
+
+        KvOperations counts = new();
+        for (int left = DrawSize(16); left > 0; left--)
+        {
+            counts.Read(new RangeQuery(Keys) { CountOnly = true });
+        }
+
+        KvCompare isOld = new(Keys.Start, Keys with { End = Bytes(KeyOf(HotKeys)) }, KvCompareTarget.ModRevision, KvCompareOperator.Less,
+            reader.View.Revision + 1, Value: default);
+        long expected = CountItems(reader, new RangeQuery(Keys) { KeysOnly = true });
+        ReadOnlyTransaction reading = reader.Read(new KvTransaction([isOld], counts, new KvOperations()));
+        try
+        {
+            KvResult result;
+            do
+            {
+                await host.DelayAsync(_random.Below(1_000));
+            }
+            while (!reading.TryFinish(out result));
+
+            SimAssert.That(result.Status != KvStatus.ComparisonFailed && result.Parts.All(part => part.Deleted == expected),
+                $"a read of {expected} keys on {host.Id} sees later writes");
+            bool isOvertaken = result.Parts.Count > 0 && host.StartedReplica.View?.Revision > result.Revision;
+            context.World.Coverage.Hit("count corrected for later writes", isOvertaken ? 1 : 0);
+        }
+        catch (RevisionCompactedException)
+        {
+            // The reader may expire, but it may not lie.
+        }
+
+        return default;
     });
 
     /// <summary>Reads the history of the whole store, and reverts its own prefix back and forth. I16: the history shows only its own keys.</summary>

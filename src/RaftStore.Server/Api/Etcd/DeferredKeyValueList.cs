@@ -4,6 +4,7 @@ using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -34,7 +35,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         long sortingBytes = 0;
         while (call.Http is not null && !cursor.TryMeasureSorting(out sortingBytes))
         {
-            await call.Http.NextTimeSlice();
+            await call.NextTimeSlice();
         }
 
         bool isSortCharged = sortingBytes > MessageMemoryLimiter.FreeBytes;
@@ -44,7 +45,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         }
 
         DeferredKeyValueList items = new(cursor);
-        await items.VisitAsync(call, items.Measure);
+        await cursor.VisitAsync(call.NextTimeSlice, items.Measure);
         bool more = cursor.More;
         bool readsNow = call.Http is null || items.EncodedBytes == 0 || TryTakeFreeBytes(call.Http, items.EncodedBytes);
         cursor.Reset(keepsSorted: readsNow || isSortCharged);
@@ -82,9 +83,9 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     }
 
     /// <summary>Enumerates the items, copying each one out of the store.</summary>
-    public IEnumerable<KeyValue> Items()
+    public async IAsyncEnumerable<KeyValue> ItemsAsync(HttpContext context)
     {
-        foreach (KvItem item in _cursor.Items())
+        await foreach (KvItem item in _cursor.ItemsAsync(context.NextTimeSlice))
         {
             yield return item.ToMessage();
         }
@@ -160,7 +161,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         List<KeyValue> items = [];
         if (EncodedBytes > 0)
         {
-            await VisitAsync(call, (in KvItemSpan item) =>
+            await _cursor.VisitAsync(call.NextTimeSlice, (in KvItemSpan item) =>
             {
                 items.Add(item.ToItem().ToMessage());
                 return true;
@@ -169,14 +170,5 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
 
         _cursor.Reset(keepsSorted: false);
         return items;
-    }
-
-    /// <summary>Passes all remaining items to a visitor, and takes turns with other long reads.</summary>
-    private async ValueTask VisitAsync(EtcdCall call, ItemVisitor visitor)
-    {
-        while (!_cursor.VisitSlice(visitor))
-        {
-            await (call.Http?.NextTimeSlice() ?? default);
-        }
     }
 }

@@ -1,3 +1,6 @@
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Fairness;
+
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>The context of one call to etcd's API, over gRPC or JSON.</summary>
@@ -15,4 +18,12 @@ internal readonly record struct EtcdCall(ServiceCallContext Service, Cancellatio
 
     /// <summary>For a stream, the connection that is charged for its unread messages; otherwise null.</summary>
     public object? MemoryOwner { get; init; }
+
+    /// <summary>Waits until a long read may go on.</summary>
+    /// <exception cref="OperationCanceledException">The client has left, or the call's deadline has passed.</exception>
+    public ScanTimeSlice NextTimeSlice()
+    {
+        Cancelled.ThrowIfCancellationRequested();
+        return Http?.NextTimeSlice() ?? default;
+    }
 }

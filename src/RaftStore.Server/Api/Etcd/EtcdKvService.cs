@@ -56,14 +56,15 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
 
         using ReadOutcome read = await store.ScanAsync(call.Service, ConstraintsOf(request));
         RangeCursor cursor = (read.Reader ?? throw ErrorOf(call, query, read.Problem!)).Read(query);
-        if (await store.Responses.HoldAsync(call.Http!, 2 * MessageMemoryLimiter.BytesForChunks(cursor.Measure().LongestBytes)) is { } refused)
+        PageBounds all = await cursor.MeasureAsync(call.Http!);
+        if (await store.Responses.HoldAsync(call.Http!, 2 * MessageMemoryLimiter.BytesForChunks(all.LongestBytes)) is { } refused)
         {
             throw EtcdErrors.OfMemory(refused);
         }
 
         List<KeyValue> chunk = [];
         long bytes = 0;
-        foreach (KvItem item in cursor.Items())
+        await foreach (KvItem item in cursor.ItemsAsync(call.NextTimeSlice))
         {
             if (bytes >= ResponseMemoryLimiter.ChunkBytes)
             {
@@ -77,7 +78,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
             bytes += item.Key.Length + item.Value.Length + KvLimits.VersionOverheadBytes;
         }
 
-        RangeResponse last = new() { Header = node.HeaderAt(read.View!.Revision), Kvs = chunk, More = cursor.More, Count = cursor.Count() };
+        long count = await cursor.CountAsync(call.NextTimeSlice);
+        RangeResponse last = new() { Header = node.HeaderAt(read.View!.Revision), Kvs = chunk, More = cursor.More, Count = count };
         await responses.WriteAsync(new RangeStreamResponse { RangeResponse = last }, call.Cancelled);
     }
 
@@ -157,7 +159,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     public static async ValueTask<RangeResponse> ReadAsync(EtcdCall call, RangeCursor cursor, KvService store)
     {
         (List<KeyValue> items, bool more) = await DeferredKeyValueList.ReadAsync(call, cursor, store.Responses);
-        return new RangeResponse { Kvs = items, More = more, Count = cursor.Count() };
+        long count = await cursor.CountAsync(call.NextTimeSlice);
+        return new RangeResponse { Kvs = items, More = more, Count = count };
     }
 
     /// <summary>Builds the response to a command, and takes ownership of the outcome's reader.</summary>

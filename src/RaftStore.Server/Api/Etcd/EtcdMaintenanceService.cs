@@ -7,6 +7,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Node;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
+using RaftStore.Services.Fairness;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Members;
 
@@ -105,7 +106,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         KvView view = read.View!;
         XxHash32 hash = new();
         byte[] numbers = new byte[2 * sizeof(long)];
-        read.Reader!.Read(new RangeQuery(KeyRange.From(default)) { Revision = revision ?? 0 }).Visit((in KvItemSpan item) =>
+        await read.Reader!.Read(new RangeQuery(KeyRange.From(default)) { Revision = revision ?? 0 }).VisitAsync(call.NextTimeSlice, (in KvItemSpan item) =>
         {
             BinaryPrimitives.WriteInt64LittleEndian(numbers, item.ModRevision);
             BinaryPrimitives.WriteInt64LittleEndian(numbers.AsSpan(sizeof(long)), item.Version);

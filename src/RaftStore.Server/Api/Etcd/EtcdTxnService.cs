@@ -25,7 +25,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         bool isMirrored = request.Compare is [var guard, ..] && MirrorKeys.Contains(guard.Key.Span);
         int mirrorBytes = isMirrored ? (int)Math.Min(node.Budget.TotalBytes / MirrorShare, HardLimits.MaxValueBytes) : 0;
         int uncountedBytes = (parts * PartOverheadBytes) + mirrorBytes;
-        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request), uncountedBytes);
+        ChangeOutcome outcome = await store.TransactAsync(call.Service with { Aborted = call.Cancelled }, transaction, IsSerializable(request), uncountedBytes);
         return await EtcdKvService.RespondAsync(call, outcome, !transaction.OnlyReads,
             async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = node.HeaderAt(outcome.Result.Revision) });
     }

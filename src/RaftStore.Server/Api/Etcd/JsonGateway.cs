@@ -123,11 +123,12 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     {
         if (response is TxnResponse { Responses: [_, ..] operations } transaction)
         {
-            await WriteListAsync(http, Encode(transaction with { Responses = null }), "responses", operations, operation => WriteAsync(http, operation));
+            await WriteListAsync(http, Encode(transaction with { Responses = null }), "responses", operations.ToAsyncEnumerable(),
+                operation => WriteAsync(http, operation));
         }
         else if (DeferredKeyValueList.In(response).FirstOrDefault() is { } deferred)
         {
-            await WriteListAsync(http, Encode(response), response is RangeResponse ? "kvs" : "prev_kvs", deferred.Items(), item =>
+            await WriteListAsync(http, Encode(response), response is RangeResponse ? "kvs" : "prev_kvs", deferred.ItemsAsync(http.HttpContext), item =>
             {
                 EtcdJson.Write(http.BodyWriter, item);
                 return Task.CompletedTask;
@@ -159,11 +160,11 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
 
     /// <param name="head">The rest of the response, serialized as a JSON object with at least one field. The list is added to the JSON object as its last
     /// field.</param>
-    private static async Task WriteListAsync<T>(HttpResponse http, ReadOnlyMemory<byte> head, string name, IEnumerable<T> elements, Func<T, Task> write)
+    private static async Task WriteListAsync<T>(HttpResponse http, ReadOnlyMemory<byte> head, string name, IAsyncEnumerable<T> elements, Func<T, Task> write)
     {
         http.BodyWriter.Write(head.Span[..^1]);
         Encoding.UTF8.GetBytes($",\"{name}\":[", http.BodyWriter);
-        foreach ((int i, T element) in elements.Index())
+        await foreach ((int i, T element) in elements.Index())
         {
             http.BodyWriter.Write(i == 0 ? ""u8 : ","u8);
             await write(element);

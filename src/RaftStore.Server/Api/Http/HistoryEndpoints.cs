@@ -1,3 +1,4 @@
+using System.Buffers.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv.History;
 using RaftStore.Server.Middleware;
@@ -40,7 +41,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
             ChangeLogQuery query = new(
                 KeyQuery.RangeOf(target), Since.Of(target), Until.Of(target), (int?)Limit.Of(target) ?? DefaultRevisions,
                 (int?)Changes.Of(target) ?? DefaultChanges, MinDeletes.Of(target) ?? 0);
-            return Respond(context, await history.ListAsync(request.Call, read, query), read.View!.Revision);
+            return Respond(context, await history.ListAsync(context.ScanCall(), read, query), read.View!.Revision);
         });
     }
 
@@ -54,7 +55,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         {
             DiffQuery query = new(
                 KeyQuery.RangeOf(target), From.Of(target)!, To.Of(target), (int?)Limit.Of(target) ?? MaxLimit, KeysOnly.IsSet(target), cursor);
-            (DiffPage? page, long from, long to, Problem? problem) = await history.DiffAsync(request.Call, read, query);
+            (DiffPage? page, long from, long to, Problem? problem) = await history.DiffAsync(context.ScanCall(), read, query);
             problem ??= await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page!.LongestBytes));
             if (problem is null)
             {
@@ -70,7 +71,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     {
         RequestTarget target = request.Target;
         return KeyQuery.Preview.Check(target) ?? Require(target, Prefix) ?? Require(target, To) ?? context.CheckSendBuffer()
-            ?? Respond(context, await history.PreviewAsync(request.Call, Prefix.Of(target), To.Of(target)!));
+            ?? Respond(context, await history.PreviewAsync(context.ScanCall(), Prefix.Of(target), To.Of(target)!));
     }
 
     /// <summary>Handles <c>POST /v1/revert</c>.</summary>
@@ -88,17 +89,21 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         }
 
         request.Audit?.NoteAbout($"revert to {to}");
-        return Respond(context, await history.RevertAsync(request.Call, Prefix.Of(request.Target), to, body.UnchangedSince));
+        return Respond(context, await history.RevertAsync(context.ScanCall(), Prefix.Of(request.Target), to, body.UnchangedSince));
     }
 
     private static Problem? Require(RequestTarget target, Parameter parameter) =>
         parameter.IsIn(target) ? null : Parameter.Invalid($"'{parameter.Name}' is missing. {parameter.Description}");
 
-    /// <summary>Parses <c>REVISION.OFFSET</c>.</summary>
+    /// <summary>Parses <c>HEAD.SKIPPED</c>, with the head in base64url.</summary>
     private static Problem? ParseCursor(string? text, out DiffCursor? cursor)
     {
-        cursor = text?.Split('.') is [var left, var right] && Digits.TryParse(left, out long revision)
-            && Digits.TryParse(right, out long offset) ? new DiffCursor(revision, offset) : null;
+        cursor = null;
+        if (text?.Split('.') is [var head, var number] && Base64Url.IsValid(head) && Digits.TryParse(number, out long skipped))
+        {
+            cursor = new DiffCursor(Base64Url.DecodeFromChars(head), skipped);
+        }
+
         return text is null || cursor is not null ? null : new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it.");
     }
 
@@ -126,10 +131,12 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         common.Apply(response, reader.View.Revision);
         response.ContentType = MediaTypes.Json;
         PipeWriter writer = response.BodyWriter;
-        string cursor = page.Next is { } next ? string.Create(CultureInfo.InvariantCulture, $"\"cursor\":\"{next.Revision}.{next.Offset}\",") : "";
+        string cursor = page.Next is { } next
+            ? string.Create(CultureInfo.InvariantCulture, $"\"cursor\":\"{Base64Url.EncodeToString(next.Head)}.{next.Skipped}\",")
+            : "";
         writer.Write(System.Text.Encoding.ASCII.GetBytes(
             string.Create(CultureInfo.InvariantCulture, $$"""{"from":{{revisions.From}},"to":{{revisions.To}},{{cursor}}"changes":""")));
-        if (await response.WriteListAsync(page.Keys, WriteKeyAsync))
+        if (await response.WriteListAsync(page.Keys.ToAsyncEnumerable(), WriteKeyAsync))
         {
             writer.Write("}"u8);
         }

@@ -2,6 +2,7 @@ using System.Buffers.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv.History;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Fairness;
 using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Leases;
@@ -36,21 +37,22 @@ internal sealed class InspectionEndpoints(
 
     /// <summary>Handles <c>GET /v1/prefixes</c>.</summary>
     private ValueTask<Problem?> PrefixesAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, ForPrefixes, (prefix, read) =>
+        ReadAsync(context, request, ForPrefixes, async (prefix, read) =>
         {
             string? cursor = Parameters.Cursor.Of(request.Target);
             if (!Base64Url.IsValid(cursor))
             {
-                return new(new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it."));
+                return new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it.");
             }
 
             // Revision 0 is as empty as revision 1, but a RangeQuery would read it as the latest.
             KvReader reader = read.Reader!;
             long revision = Math.Max(read.Revision, 1);
-            long keys = KeyTreeService.Count(reader, revision, KeyQuery.RangeOf(request.Target));
-            List<PrefixNode> entries = KeyTreeService.List(reader, revision, prefix, Base64Url.DecodeFromChars(cursor), LimitOf(request), out byte[]? next);
+            long keys = await reader.Read(new Kv.RangeQuery(KeyQuery.RangeOf(request.Target)) { Revision = revision }).CountAsync(context.NextTimeSlice);
+            (List<PrefixNode> entries, byte[]? next) =
+                await KeyTreeService.ListAsync(reader, revision, prefix, Base64Url.DecodeFromChars(cursor), LimitOf(request), context.NextTimeSlice);
             PrefixPage page = new(read.Revision, keys, [.. entries.Select(Describe)], next is null ? null : Base64Url.EncodeToString(next));
-            return new(common.WriteJson(context.Response, page, reader.View.Revision));
+            return common.WriteJson(context.Response, page, reader.View.Revision);
         });
 
     /// <summary>Handles <c>GET /v1/prefixes/largest</c>.</summary>

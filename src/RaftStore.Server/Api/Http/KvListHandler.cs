@@ -1,6 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -53,7 +54,12 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             return refused;
         }
 
-        range = cursorText is null ? range : cursor.Resolve(read.Reader!, range).Rest(range, reverse);
+        if (cursorText is not null)
+        {
+            cursor = await cursor.ResolveAsync(read.Reader!, range, context);
+            range = cursor.Rest(range, reverse);
+        }
+
         long revision = read.Revision;
         bool isStream = MediaTypes.Accepts(context.Request.Headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
@@ -68,8 +74,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         common.Apply(context.Response, read.View!.Revision);
         if (countOnly)
         {
-            WriteCount(context.Response, revision, items.Count());
-            return null;
+            return await CountAsync(context, items, revision);
         }
 
         if (context.CheckSendBuffer() is { } unread)
@@ -80,8 +85,13 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         return await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
     }
 
-    private static void WriteCount(HttpResponse response, long revision, long count) => FixedLengthBody.Write(
-        response, MediaTypes.Json, Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"count":{{count}}}""")));
+    private static async ValueTask<Problem?> CountAsync(HttpContext context, RangeCursor items, long revision)
+    {
+        long count = await items.CountAsync(context.NextTimeSlice);
+        string json = string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"count":{{count}}}""");
+        FixedLengthBody.Write(context.Response, MediaTypes.Json, Encoding.ASCII.GetBytes(json));
+        return null;
+    }
 
     private static void WritePageHead(PipeWriter writer, in PageBounds page, long revision, ulong digest)
     {
@@ -108,7 +118,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
 
     private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, long revision, ulong digest)
     {
-        PageBounds page = items.Measure(MaxPageBytes);
+        PageBounds page = await items.MeasureAsync(context, MaxPageBytes);
         if (await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page.LongestBytes)) is { } refused)
         {
             return refused;
@@ -118,7 +128,8 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         PipeWriter writer = context.Response.BodyWriter;
         WritePageHead(writer, page, revision, digest);
         bool utf8 = Parameters.IsUtf8(request.Target);
-        if (await context.Response.WriteListAsync(items.Items().Take(page.Items), item => writer.WriteItemAsync(item, items.Query.KeysOnly, utf8)))
+        IAsyncEnumerable<KvItem> listed = items.ItemsAsync(context.NextTimeSlice).Take(page.Items);
+        if (await context.Response.WriteListAsync(listed, item => writer.WriteItemAsync(item, items.Query.KeysOnly, utf8)))
         {
             writer.Write("}"u8);
         }
@@ -130,7 +141,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
     {
         bool isHead = HttpMethods.IsHead(context.Request.Method);
-        PageBounds all = items.Measure();
+        PageBounds all = await items.MeasureAsync(context);
         if (!isHead && await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(all.LongestBytes)) is { } refused)
         {
             return refused;
@@ -142,7 +153,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         bool utf8 = Parameters.IsUtf8(request.Target);
         try
         {
-            foreach (KvItem item in isHead ? [] : items.Items())
+            await foreach (KvItem item in isHead ? AsyncEnumerable.Empty<KvItem>() : items.ItemsAsync(context.NextTimeSlice))
             {
                 if (!store.MayStillRead(request.Call, items.Query.Range))
                 {

@@ -5,6 +5,7 @@ using System.Security.Cryptography;
 using RaftStore.Kv;
 using RaftStore.Raft.Log;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -88,16 +89,24 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     /// <summary>Returns a copy of this cursor that has the complete last key. If the key was shortened to fit into a URL, the full key is looked up in the
     /// store.</summary>
     /// <param name="range">The key range being listed.</param>
-    public ListCursor Resolve(KvReader reader, KeyRange range)
+    public async ValueTask<ListCursor> ResolveAsync(KvReader reader, KeyRange range, HttpContext context)
     {
         if (LastKey.Length <= WholeKeyBytes)
         {
             return this;
         }
 
-        (ReadOnlyMemory<byte> shortened, KeyRange alike) = (LastKey, KeyRange.Prefix(LastKey[..WholeKeyBytes]));
-        IEnumerable<KvItem> items = reader.Read(new RangeQuery(range.Contains(alike) ? alike : range) { Revision = Revision, KeysOnly = true }).Items();
-        return this with { LastKey = items.Select(item => item.Key).FirstOrDefault(key => Shorten(key.Span).SequenceEqual(shortened.Span), shortened) };
+        KeyRange alike = KeyRange.Prefix(LastKey[..WholeKeyBytes]);
+        RangeQuery query = new(range.Contains(alike) ? alike : range) { Revision = Revision, KeysOnly = true };
+        await foreach (KvItem item in reader.Read(query).ItemsAsync(context.NextTimeSlice))
+        {
+            if (Shorten(item.Key.Span).SequenceEqual(LastKey.Span))
+            {
+                return this with { LastKey = item.Key };
+            }
+        }
+
+        return this;
     }
 
     /// <summary>The part of the range after the cursor.</summary>

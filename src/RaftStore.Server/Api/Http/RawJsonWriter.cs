@@ -83,11 +83,11 @@ internal static class RawJsonWriter
     /// <summary>Streams a JSON array of any length. Whenever enough is written, it is sent and other requests get a turn.</summary>
     /// <param name="writeItem">Writes one element, and returns false if the client has disconnected.</param>
     /// <returns>False if the client has disconnected.</returns>
-    public static async ValueTask<bool> WriteListAsync<T>(this HttpResponse response, IEnumerable<T> items, Func<T, ValueTask<bool>> writeItem)
+    public static async ValueTask<bool> WriteListAsync<T>(this HttpResponse response, IAsyncEnumerable<T> items, Func<T, ValueTask<bool>> writeItem)
     {
         PipeWriter writer = response.BodyWriter;
         writer.Write("["u8);
-        foreach ((int i, T item) in items.Index())
+        await foreach ((int i, T item) in items.Index())
         {
             writer.Write(i == 0 ? ""u8 : ","u8);
             if (!await writeItem(item) || !await response.SendAndYieldAsync())

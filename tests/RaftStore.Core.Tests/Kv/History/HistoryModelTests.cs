@@ -158,9 +158,9 @@ public sealed class HistoryModelTests
         (string Key, NaiveItem? Item)[] plan = _model.PlanRevert(prefix, to, reader.View.Revision);
         string[] leased = [.. written.Where(change => change.Differs && change.HasLease).Select(change => change.Key)];
         Assert.Equal<long>(
-            [written.Length, plan.Count(write => write.Item is not null), plan.Count(write => write.Item is null), leased.Length],
-            [preview.Written, preview.Puts, preview.Deletes, preview.Leased]);
-        Assert.Equal(written.Sum(change => change.Before is null ? 0 : change.Key.Length + change.Before.Value.Length), preview.WrittenBytes);
+            [plan.Count(write => write.Item is not null), plan.Count(write => write.Item is null), leased.Length],
+            [preview.Puts, preview.Deletes, preview.Leased]);
+        Assert.Equal(written.Sum(change => 5 + ((change.Key.Length + (change.Before?.Value.Length ?? 0)) / 128)), preview.Cost);
         Assert.Equal(leased.Take(RevertPreview.MaxLeasedKeys), preview.LeasedKeys.Select(key => Bytes.Text(key)));
         See("leased keys left", leased.Length > 0);
     }
@@ -173,8 +173,7 @@ public sealed class HistoryModelTests
         DiffCursor? next = null;
         do
         {
-            byte[]? firstKey = next is { } cursor ? Assert.IsType<byte[]>(DiffPage.FindKey(reader, RangeOf(prefix), cursor)) : null;
-            DiffPage page = new(reader, RangeOf(prefix), (from, to), maxKeys, keysOnly: false, firstKey);
+            DiffPage page = new(reader, RangeOf(prefix), (from, to), maxKeys, keysOnly: false, next);
             Run(page.Step);
             keys.AddRange(page.Keys.Select(key => Bytes.Text(key)));
             next = page.Next;

@@ -71,7 +71,7 @@ public sealed class RevertTests
         KvResult first = Apply(once);
         Put("a/1", "later");
 
-        Assert.Equal(Bytes.Of(first), Bytes.Of(Apply(once)));
+        Assert.Equal(Bytes.Of(first with { Cost = 0 }), Bytes.Of(Apply(once)));
         Assert.Equal("a/1=later a/2=second", Items);
     }
 

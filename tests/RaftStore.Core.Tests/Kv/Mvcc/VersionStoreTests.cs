@@ -115,8 +115,8 @@ public sealed class VersionStoreTests : IDisposable
 
         ReclaimBefore(4);
 
-        Assert.Equal(1, _store.Count(KeyRange.From(default), ChangeId.EndOf(3)));
-        Assert.Throws<RevisionCompactedException>(() => _store.Count(KeyRange.From(default), ChangeId.EndOf(2)));
+        Assert.Equal(1, Count(KeyRange.From(default), ChangeId.EndOf(3)));
+        Assert.Throws<RevisionCompactedException>(() => Count(KeyRange.From(default), ChangeId.EndOf(2)));
         Assert.Throws<RevisionCompactedException>(() => Scan(KeyRange.From(default), new ChangeId(3, -1), isReverse: false));
     }
 
@@ -207,7 +207,7 @@ public sealed class VersionStoreTests : IDisposable
             byte[] start = i == 0 ? [] : Encode(KeyOf(random.Next(keys)));
             KeyRange range = i % 2 == 0 ? KeyRange.From(start) : KeyRange.Between(start, Encode(KeyOf(random.Next(keys + 1))));
             List<Change> expected = all.FindAll(change => range.Contains(Encode(change.Key)));
-            Assert.Equal(expected.Count, _store.Count(range, asOf));
+            Assert.Equal(expected.Count, Count(range, asOf));
             Assert.True(expected.SequenceEqual(Scan(range, asOf, isReverse: false)), "the scan differs");
             Assert.True(Enumerable.Reverse(expected).SequenceEqual(Scan(range, asOf, isReverse: true)), "the reverse scan differs");
         }
@@ -215,4 +215,6 @@ public sealed class VersionStoreTests : IDisposable
 
     /// <param name="Value">Null for a deletion.</param>
     private sealed record Change(string Key, string? Value, VersionMetadata Stamp);
+
+    private long Count(KeyRange range, ChangeId asOf) => new RangeCursor(_store, new RangeQuery(range), asOf, new CostMeter()).Count();
 }

@@ -41,20 +41,6 @@ public sealed class TransactionTests
         }
     }
 
-    // A long operand makes each of the 100 keys count 1,000 times.
-    [Theory]
-    [InlineData(10, KvStatus.Done)]
-    [InlineData(11, KvStatus.RangeTooLarge)]
-    public void Comparisons_AboveAMillionKeys_AreRefusedWhenApplied(int comparisons, KvStatus status)
-    {
-        Enumerable.Range(0, 100).ToList().ForEach(key => Put($"k{key}", "v"));
-        KvCompare all = new(default, KeyRange.From(default), KvCompareTarget.Value, KvCompareOperator.Greater, 0, new byte[999 << 10]);
-        KvOperations nested = new();
-        nested.Transact(new KvTransaction([.. Enumerable.Repeat(all, comparisons - 1)], new KvOperations(), new KvOperations()));
-
-        Assert.Equal(status, Do(new KvTransaction([all], nested, new KvOperations())).Status);
-    }
-
     [Fact]
     public void Operations_ShareOneRevision_AndSeeEarlierWrites()
     {

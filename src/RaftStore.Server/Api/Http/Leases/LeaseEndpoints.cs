@@ -86,7 +86,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     /// <summary>Writes items as a list, and then whether there are more.</summary>
     private static async ValueTask WriteLimitedAsync<T>(HttpResponse response, IEnumerable<T> items, bool hasMore, Func<T, ValueTask<bool>> writeItem)
     {
-        bool isOpen = await response.WriteListAsync(items, writeItem);
+        bool isOpen = await response.WriteListAsync(items.ToAsyncEnumerable(), writeItem);
         response.BodyWriter.Write(isOpen && hasMore ? ",\"more\":true"u8 : ""u8);
     }
 

@@ -52,7 +52,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
             return refusedBefore;
         }
 
-        using ChangeOutcome outcome = await store.TransactAsync(request.Call, transaction);
+        using ChangeOutcome outcome = await store.TransactAsync(context.ScanCall(), transaction);
         Problem? refused = outcome.Problem;
         refused ??= await HoldMemoryAsync(context, outcome, transaction.OnlyReads);
         if (refused is not null)
@@ -68,8 +68,21 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
     }
 
     /// <summary>The length of the longest item in a result's deferred reads, in bytes.</summary>
-    private static int LongestItem(KvResult result, KvReader reader)
-        => result.Deferred is { } query ? reader.Read(query).Measure().LongestBytes : result.Parts.Select(part => LongestItem(part, reader)).Append(0).Max();
+    private static async ValueTask<int> LongestItemAsync(HttpContext context, KvResult result, KvReader reader)
+    {
+        if (result.Deferred is { } query)
+        {
+            return (await reader.Read(query).MeasureAsync(context)).LongestBytes;
+        }
+
+        int longest = 0;
+        foreach (KvResult part in result.Parts)
+        {
+            longest = Math.Max(longest, await LongestItemAsync(context, part, reader));
+        }
+
+        return longest;
+    }
 
     /// <summary>Reserves the memory for the response before the response begins.</summary>
     private async ValueTask<Problem?> HoldMemoryAsync(HttpContext context, ChangeOutcome outcome, bool onlyReads)
@@ -81,7 +94,8 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
             problem = heldBytes > ResponseMemoryLimiter.ChunkBytes ? store.Responses.HoldOrRefuse(context, heldBytes) : null;
             if (problem is null && outcome.Reader is { } reader)
             {
-                problem = await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(LongestItem(outcome.Result, reader)));
+                int longest = await LongestItemAsync(context, outcome.Result, reader);
+                problem = await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(longest));
             }
         }
         catch (RevisionCompactedException lost)

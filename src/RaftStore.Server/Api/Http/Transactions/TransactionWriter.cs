@@ -2,6 +2,7 @@ using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Fairness;
 using KvItem = RaftStore.Kv.KvItem;
 
 namespace RaftStore.Server.Api.Http.Transactions;
@@ -37,7 +38,7 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
 
         _writer.Write(",\"responses\":"u8);
         IReadOnlyList<TransactionOperation> operations = (succeeded ? request.Success : request.Failure) ?? [];
-        return await response.WriteListAsync(operations.Index(), async one =>
+        return await response.WriteListAsync(operations.Index().ToAsyncEnumerable(), async one =>
         {
             _writer.Write("{"u8);
             return await WriteOperationAsync(one.Item, result.Parts[one.Index], explains) && EndObject();
@@ -76,7 +77,7 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
                 {
                     _writer.Write(",\"prev\":"u8);
 
-                    if (!await WriteItemsAsync(cursor?.Items() ?? ItemsOf(result)))
+                    if (!await WriteItemsAsync(cursor, result))
                     {
                         return false;
                     }
@@ -85,7 +86,7 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
                 return EndObject();
             case { Get: not null }:
                 _writer.Write("\"get\":{\"items\":"u8);
-                if (!await WriteItemsAsync(cursor?.Items() ?? ItemsOf(result)))
+                if (!await WriteItemsAsync(cursor, result))
                 {
                     return false;
                 }
@@ -102,8 +103,11 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
     /// holds the items of a range delete.</summary>
     private static IEnumerable<KvItem> ItemsOf(KvResult result) => result.Previous is { } one ? [one] : result.Parts.Select(part => part.Previous!.Value);
 
-    private ValueTask<bool> WriteItemsAsync(IEnumerable<KvItem> items) =>
-        response.WriteListAsync(items, item => _writer.WriteItemAsync(item, keysOnly: false, isUtf8));
+    private ValueTask<bool> WriteItemsAsync(RangeCursor? cursor, KvResult result)
+    {
+        IAsyncEnumerable<KvItem> items = cursor?.ItemsAsync(response.HttpContext.NextTimeSlice) ?? ItemsOf(result).ToAsyncEnumerable();
+        return response.WriteListAsync(items, item => _writer.WriteItemAsync(item, keysOnly: false, isUtf8));
+    }
 
     private async ValueTask<bool> WriteItemOrNullAsync(KvItem? item)
     {

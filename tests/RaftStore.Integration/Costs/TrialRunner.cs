@@ -9,9 +9,9 @@ internal sealed record Trial(Scenario Scenario, Resource Resource, double Score,
 
 /// <summary>Scores scenarios against a reference request on the same machine.</summary>
 /// <param name="costLimit">The setting <c>requestCostMax</c> under which they run.</param>
-internal sealed class CostMeter(int costLimit) : IDisposable
+internal sealed class TrialRunner(int costLimit) : IDisposable
 {
-    /// <summary>A delete is the most work that the estimate counts as one key.</summary>
+    /// <summary>A delete is the most work that the meter counts as one key.</summary>
     private static readonly Scenario Reference = Scenario.Parse("Delete Keys=16384 RangeKeys=16384");
 
     private MeteredCluster? _cluster;
