@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Commands;
 internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 {
     /// <summary>A reverted key is found and compared twice, and then written.</summary>
-    private const int KeyCost = 5;
+    private const int KeyCost = 8;
 
     /// <summary>Comparing, compressing and hashing this many bytes costs 1.</summary>
     private const int BytesPerCost = 128;

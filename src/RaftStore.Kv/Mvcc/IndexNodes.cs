@@ -135,6 +135,10 @@ internal sealed class InnerNode : IndexNode
 {
     internal override int Count => Children.Count;
 
+    /// <summary>Which children have live keys, so that a scan need not touch the others. Every change below this node resets it to null. Readers may race
+    /// to fill it, with the same result.</summary>
+    internal bool[]? LiveChildren { get; set; }
+
     internal List<IndexNode> Children { get; } = [];
 
     /// <summary>A separator is usually the shortest prefix that separates two keys. If one key's versions span two children, the separator between those
@@ -168,6 +172,11 @@ internal sealed class InnerNode : IndexNode
             IndexNode child = Children[position];
             if (child.IsUnchangedSince(since) && (!orLive || child.LiveKeys == 0))
             {
+                if (orLive && IsUnchangedSince(since))
+                {
+                    position = NextLiveChild(position, direction) - direction;
+                }
+
                 continue;
             }
 
@@ -186,10 +195,19 @@ internal sealed class InnerNode : IndexNode
         return null;
     }
 
+    /// <returns>The position of the nearest child with live keys, or -1.</returns>
+    private int NextLiveChild(int position, int direction)
+    {
+        bool[] isLive = LiveChildren ??= [.. Children.Select(child => child.LiveKeys > 0)];
+        return direction > 0 ? Array.IndexOf(isLive, true, position) : Array.LastIndexOf(isLive, true, position);
+    }
+
     /// <summary>Recomputes the counts, and sets each child's parent to this node.</summary>
     internal override void Recount()
     {
-        (Versions, LiveKeys) = (0, 0);
+        Versions = 0;
+        LiveKeys = 0;
+        LiveChildren = null;
         foreach (IndexNode child in Children)
         {
             child.Parent = this;

@@ -206,6 +206,7 @@ internal sealed class VersionIndex(Arena arena)
         {
             node.Versions += versions;
             node.LiveKeys += liveKeys;
+            node.Parent?.LiveChildren = null;
             node.LastRevision = Math.Max(node.LastRevision, revision);
         }
     }

@@ -47,6 +47,9 @@ internal sealed class KvState
     // The total size of the versions that were overwritten or deleted at DroppedRevision.
     private long _droppedBytes;
 
+    // The leaf of the last dropped tombstone. That of a range delete's next key is usually the same.
+    private IndexNode? _droppedLeaf;
+
     // _changes counts the current entry's changes. _usedBytesBefore is the value of UsedBytes before the entry began.
     private int _changes;
     private long _usedBytesBefore;
@@ -413,7 +416,9 @@ internal sealed class KvState
         if (version.IsTombstone)
         {
             _totals.Remove(version.AsSpan());
-            _totals.Keys -= Versions.Find(version.Key).Newest?.Address == version.Address ? 1 : 0;
+            KeyLookupResult now = Versions.Find(version.Key, _droppedLeaf);
+            _droppedLeaf = now.After.Leaf;
+            _totals.Keys -= now.Newest?.Address == version.Address ? 1 : 0;
         }
     }
 }

@@ -143,8 +143,9 @@ internal sealed class RevertSteps(Session session) : IDisposable
         // An empty transaction takes 20 bytes of a log entry.
         Compare padding = new() { Key = step[0].Change.Key, Target = CompareTarget.Value, Value = new byte[BytesOf(step) - (20L * step.Count)] };
         List<RequestOp> operations = [.. Enumerable.Repeat(new RequestOp { RequestTxn = new TxnRequest() }, step.Count)];
-        return _etcd.CallAsync(
-            EtcdMethods.Txn, new TxnRequest { Compare = [.. Conditions(step, revision: 0), padding], Success = MirrorDestination.Nest(operations) },
-            cancellationToken);
+
+        // The conditions must hold, because a comparison stops at its first failure, and would cost less than the real one.
+        List<Compare> conditions = [.. Conditions(step, revision: long.MaxValue - 1), padding];
+        return _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Compare = conditions, Success = MirrorDestination.Nest(operations) }, cancellationToken);
     }
 }

@@ -23,7 +23,7 @@ public sealed class CostMeterTests : IDisposable
     [InlineData("compare long values", 400)]
     [InlineData("delete", 10)]
     [InlineData("read and delete twice", 20)]
-    [InlineData("revert", 10)]
+    [InlineData("revert", 16)]
     public void Write_OnNodesWithDifferentDebris_HasTheSameCostAndOutcome(string kind, int cost)
     {
         using KvReader pin = _store.OpenReader(ReaderKind.Node)!;

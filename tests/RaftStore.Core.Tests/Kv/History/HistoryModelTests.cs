@@ -160,7 +160,7 @@ public sealed class HistoryModelTests
         Assert.Equal<long>(
             [plan.Count(write => write.Item is not null), plan.Count(write => write.Item is null), leased.Length],
             [preview.Puts, preview.Deletes, preview.Leased]);
-        Assert.Equal(written.Sum(change => 5 + ((change.Key.Length + (change.Before?.Value.Length ?? 0)) / 128)), preview.Cost);
+        Assert.Equal(written.Sum(change => 8 + ((change.Key.Length + (change.Before?.Value.Length ?? 0)) / 128)), preview.Cost);
         Assert.Equal(leased.Take(RevertPreview.MaxLeasedKeys), preview.LeasedKeys.Select(key => Bytes.Text(key)));
         See("leased keys left", leased.Length > 0);
     }
