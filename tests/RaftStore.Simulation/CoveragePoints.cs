@@ -249,6 +249,7 @@ internal static class CoveragePoints
         "remaining time of a lease came from the leader",
         "renewal in memory fell back to the log",
         "renewal refused after a revocation",
+        "renewal refused after its permission was revoked",
         "renewal went to the log while its checkpoint was in flight",
     ];
 

@@ -94,6 +94,10 @@ internal sealed class SimulatedCluster
     /// <summary>Cuts a node off from the others, until <see cref="Heal"/>. The test still reaches it.</summary>
     public void Isolate(SimulatedMachine node) => _world.CutOff([node], 1000 * MaxTestMs);
 
+    /// <summary>Delays the messages from one node to another, until <see cref="Heal"/>.</summary>
+    public void Delay(SimulatedMachine from, SimulatedMachine to, TimeSpan delay) =>
+        _world.Network.Delay(from.LinkId, to.LinkId, (long)delay.TotalMicroseconds);
+
     /// <summary>Repairs the network, and lets every node run.</summary>
     public void Heal() => _world.Heal();
 

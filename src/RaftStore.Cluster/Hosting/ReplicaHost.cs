@@ -22,8 +22,11 @@ internal abstract class ReplicaHost(ServerSettings settings, TimeProvider time)
     /// <summary>The node's clock. All deadlines passed to the node refer to this clock.</summary>
     public NodeClock Clock { get; } = new(time);
 
-    /// <summary>The time of day, in milliseconds since 1970. It may step, so use it only for the expiry of tokens and the like.</summary>
+    /// <summary>This machine's time of day, in milliseconds since 1970. It may be wrong, and it may step.</summary>
     public long UnixTimeMs => Time.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>The time by which credentials expire, in milliseconds since 1970: the leader's last report, plus the monotonic time since.</summary>
+    public long LeaderTimeMs => Clock.NowMs + (Replica?.LeaderTimeOffsetMs ?? 0);
 
     /// <summary>How the node's memory is divided.</summary>
     public MemoryBudget Budget { get; } = new(settings.MaxMemoryBytes, time);

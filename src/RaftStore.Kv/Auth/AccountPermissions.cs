@@ -57,6 +57,9 @@ public sealed class AccountPermissions
     /// <summary>True if the caller may read every key of the range.</summary>
     public bool MayRead(KeyRange range) => May(range, Readable);
 
+    /// <summary>True if the caller may read every key that <paramref name="other"/> allows to read.</summary>
+    public bool MayReadAllOf(AccountPermissions other) => other == this || other.Readable.Within(KeyRange.From(default)).All(Readable.Contains);
+
     /// <summary>True if the caller may write the key.</summary>
     public bool MayWrite(ReadOnlySpan<byte> key) => May(key, Writable);
 

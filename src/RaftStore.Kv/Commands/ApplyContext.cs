@@ -37,11 +37,11 @@ internal sealed class ApplyContext(KvState state)
     /// <summary>The permissions of the entry's caller.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    internal void SetCaller(long account)
+    internal void SetCaller(in Credential credential)
     {
-        state.Account = account;
-        state.Attribute(account);
-        Permissions = state.Auth.Current.PermissionsOf(account);
+        state.Account = credential.Account;
+        state.Attribute(credential.Account);
+        Permissions = state.Auth.Current.PermissionsOf(credential, state.Attribution.TimeMs);
     }
 
     /// <summary>Resets this object for a new entry.</summary>
@@ -52,7 +52,7 @@ internal sealed class ApplyContext(KvState state)
         HasCheckedQuota = false;
         Inline = ResultSizeBudget.Default;
         Meter.Reset(state.Limits.MaxRequestCost);
-        SetCaller(0);
+        SetCaller(default);
         Result = Unchanged(KvStatus.Done);
     }
 

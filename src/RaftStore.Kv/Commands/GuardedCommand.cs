@@ -5,12 +5,12 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>A client's command with a header that names its account, its idempotency key and its fence. Each of the three is optional. The account's
-/// permissions are checked when the entry is applied.</summary>
+/// <summary>A client's command with a header that holds its credential, its idempotency key and its fence. Each of the three is optional. The credential and
+/// its permissions are checked when the entry is applied.</summary>
 /// <remarks>
 /// <code>
-///  0  kind 15, format 1, flags (bit 0: an account follows, 1: an idempotency key, 2: a fence), 0
-///  4  the account:          i64 its number; see <see cref="AuthAccount"/>
+///  0  kind 15, format 1, flags (bit 0: a credential follows, 1: an idempotency key, 2: a fence), 0
+///  4  the credential:       i64 the account's number, i64 the secret's revision, i64 the expiry
 ///     the idempotency key:  i64 the acknowledged sequence number, u16 bytes of the key, the key in visible ASCII
 ///     the fence:            i64 the token, u16 bytes of the lock's name, the name as UTF-8
 ///     the command
@@ -18,9 +18,10 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
 {
-    private const byte AccountFlag = 1;
+    private const byte CredentialFlag = 1;
     private const byte OnceFlag = 2;
     private const byte FenceFlag = 4;
+    private const int CredentialBytes = 3 * sizeof(long);
 
     /// <summary>The number and the length that come before the text of an idempotency key or a fence.</summary>
     private const int FieldBytes = sizeof(long) + sizeof(ushort);
@@ -28,8 +29,8 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     /// <inheritdoc/>
     public static byte Kind => 15;
 
-    /// <summary>The caller's account; 0 if the caller is anonymous.</summary>
-    internal long Account { get; private init; }
+    /// <summary>The caller's credential; the default if the caller is anonymous.</summary>
+    internal Credential Credential { get; private init; }
 
     /// <summary>Null if there is neither an idempotency key nor a fence.</summary>
     internal WriteGuard? Guard { get; private init; }
@@ -40,13 +41,13 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     private ReadOnlySpan<byte> Request { get; init; }
 
     /// <summary>Puts the header in front of an encoded command. If there is nothing to put into it, returns the command itself.</summary>
-    /// <param name="account">The caller's account; 0 for none.</param>
-    public static ReadOnlyMemory<byte> Encode(long account, ReadOnlyMemory<byte> command, WriteGuard? guard = null)
+    /// <param name="credential">The caller's credential; the default for none.</param>
+    public static ReadOnlyMemory<byte> Encode(in Credential credential, ReadOnlyMemory<byte> command, WriteGuard? guard = null)
     {
         int flags = 0;
-        if (account != 0)
+        if (credential.Account != 0)
         {
-            flags |= AccountFlag;
+            flags |= CredentialFlag;
         }
 
         if (guard?.OnceKey is not null)
@@ -64,14 +65,14 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             return command;
         }
 
-        int headerBytes = CommandLayout.StartBytes + (account != 0 ? sizeof(long) : 0) + BytesOf(guard?.OnceKey) + BytesOf(guard?.Lock);
+        int headerBytes = CommandLayout.StartBytes + (credential.Account != 0 ? CredentialBytes : 0) + BytesOf(guard?.OnceKey) + BytesOf(guard?.Lock);
         byte[] guarded = GC.AllocateUninitializedArray<byte>(headerBytes + command.Length);
         CommandLayout.WriteStart(guarded, Kind, (byte)flags);
         Span<byte> rest = guarded.AsSpan(CommandLayout.StartBytes);
-        if (account != 0)
+        if (credential.Account != 0)
         {
-            BinaryPrimitives.WriteInt64LittleEndian(rest, account);
-            rest = rest[sizeof(long)..];
+            rest.WriteFields(credential.Account, credential.SecretRevision, credential.ExpiresMs);
+            rest = rest[CredentialBytes..];
         }
 
         if (guard is not null)
@@ -96,7 +97,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     {
         if (!TryRead(bytes, out command))
         {
-            return "a command has a malformed account, idempotency key or fence";
+            return "a command has a malformed credential, idempotency key or fence";
         }
 
         return command.Inner.StartsWith(Kind) ? "a command has two headers" : KvCommand.CheckRequest(command.Inner);
@@ -107,7 +108,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
 
     KvResult ICommand<GuardedCommand>.Apply(ApplyContext entry)
     {
-        entry.SetCaller(Account);
+        entry.SetCaller(Credential);
         if (Guard is null)
         {
             return CommandRegistry.Find(Inner)!.Apply(Inner, entry);
@@ -162,21 +163,16 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     private static bool TryRead(ReadOnlySpan<byte> bytes, out GuardedCommand command)
     {
         command = default;
-        if (bytes is not [_, _, > 0 and <= (AccountFlag | OnceFlag | FenceFlag), 0, ..])
+        if (bytes is not [_, _, > 0 and <= (CredentialFlag | OnceFlag | FenceFlag), 0, ..])
         {
             return false;
         }
 
         ReadOnlySpan<byte> rest = bytes[CommandLayout.StartBytes..];
-        long account = 0;
-        if ((bytes[2] & AccountFlag) != 0)
+        Credential credential = default;
+        if ((bytes[2] & CredentialFlag) != 0 && !TryReadCredential(ref rest, out credential))
         {
-            if (!BinaryPrimitives.TryReadInt64LittleEndian(rest, out account) || account <= 0)
-            {
-                return false;
-            }
-
-            rest = rest[sizeof(long)..];
+            return false;
         }
 
         long acknowledged = 0;
@@ -195,8 +191,21 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         }
 
         WriteGuard? guard = key is null && name is null ? null : new WriteGuard(key, acknowledged, name, token);
-        command = new GuardedCommand { Account = account, Guard = guard, Request = request, Inner = rest };
+        command = new GuardedCommand { Credential = credential, Guard = guard, Request = request, Inner = rest };
         return true;
+    }
+
+    private static bool TryReadCredential(scoped ref ReadOnlySpan<byte> rest, out Credential credential)
+    {
+        credential = default;
+        if (rest.Length < CredentialBytes)
+        {
+            return false;
+        }
+
+        credential = new Credential(rest.FieldAt(0), rest.FieldAt(1), rest.FieldAt(2));
+        rest = rest[CredentialBytes..];
+        return credential is { Account: > 0, SecretRevision: >= Credential.NoSecret, ExpiresMs: >= 0 };
     }
 
     private static bool TryReadField(scoped ref ReadOnlySpan<byte> rest, out long number, out string text)

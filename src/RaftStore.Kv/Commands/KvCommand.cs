@@ -51,7 +51,7 @@ public static class KvCommand
     }
 
     /// <summary>The number of the account that sent a valid command; 0 for none.</summary>
-    public static long AccountOf(ReadOnlySpan<byte> command) => CommandLayout.TryRead(command, out GuardedCommand guarded) ? guarded.Account : 0;
+    public static long AccountOf(ReadOnlySpan<byte> command) => CommandLayout.TryRead(command, out GuardedCommand guarded) ? guarded.Credential.Account : 0;
 
     /// <summary>True if the command can make the store larger.</summary>
     public static bool MayGrow(ReadOnlySpan<byte> command) => CommandRegistry.Find(command)?.MayGrow(command) == true;

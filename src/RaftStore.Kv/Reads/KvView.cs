@@ -25,6 +25,7 @@ public sealed class KvView
         HistoryBytes = state.HistoryBytes;
         HasDroppedRevision = state.HasDroppedRevision;
         IsFull = state.IsFull;
+        TimeMs = state.Clock.TimeAt(state.ClusterTimeMs);
         EvictedRevision = state.EvictedRevision;
     }
 
@@ -57,6 +58,9 @@ public sealed class KvView
 
     /// <summary>Cluster time of the last applied entry's batch, in milliseconds.</summary>
     public long ClusterTimeMs => Summary.ClusterTimeMs;
+
+    /// <summary>The leader's time of day at the last applied entry, in milliseconds since 1970; 0 if no leader has given it.</summary>
+    public long TimeMs { get; }
 
     /// <summary>The number of live keys.</summary>
     public long KeyCount { get; }
@@ -114,7 +118,7 @@ public sealed class KvView
     internal ReaderRegistry Readers { get; }
 
     /// <summary>The permissions of the caller that reads through this view.</summary>
-    internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
+    public AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
     /// <summary>Opens a read scope on this view. Call this method on the apply thread, or while another reader of the view is open. If a view has no open
     /// reader, the apply thread may free the view's key versions at any time. Most callers should use <see cref="Store.KvStore.OpenReader"/> instead.</summary>

@@ -147,10 +147,35 @@ public sealed class AuthView : TableView
     /// <summary>The account with that number, or null.</summary>
     public AuthAccount? Find(long number) => _byNumber.Value.GetValueOrDefault(number)?.Account;
 
-    /// <summary>The current permissions of an account.</summary>
-    /// <param name="number">The account's number. An account that does not exist has no permissions.</param>
-    public AccountPermissions PermissionsOf(long number) => !IsEnabled || number == AuthAccount.ClusterNumber
-        ? AccountPermissions.All : _byNumber.Value.GetValueOrDefault(number)?.Permissions ?? AccountPermissions.None;
+    /// <summary>What a credential allows at a time. Apply and all reads use this one check (ADR 49).</summary>
+    /// <param name="credential">It allows nothing if it has expired, if its secret was replaced, or if its account is gone.</param>
+    /// <param name="nowMs">The leader's time, in milliseconds since 1970.</param>
+    public AccountPermissions PermissionsOf(in Credential credential, long nowMs) =>
+        IsEnabled ? Validate(credential, nowMs) : AccountPermissions.All;
+
+    /// <summary>True if a credential identifies an account at a time, whether or not authentication is on.</summary>
+    public bool IsValid(in Credential credential, long nowMs) => Validate(credential, nowMs).IsAuthenticated;
+
+    private AccountPermissions Validate(in Credential credential, long nowMs)
+    {
+        if (credential.ExpiresMs != 0 && credential.ExpiresMs <= nowMs)
+        {
+            return AccountPermissions.None;
+        }
+
+        if (credential.Account == AuthAccount.ClusterNumber)
+        {
+            return AccountPermissions.All;
+        }
+
+        if (!_byNumber.Value.TryGetValue(credential.Account, out CachedAccount? found))
+        {
+            return AccountPermissions.None;
+        }
+
+        bool isCurrent = credential.SecretRevision == Credential.NoSecret || credential.SecretRevision == found.Account.SecretRevision;
+        return isCurrent ? found.Permissions : AccountPermissions.None;
+    }
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()
     {

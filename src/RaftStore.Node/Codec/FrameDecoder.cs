@@ -77,6 +77,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             FrameKind.Heartbeat => new Heartbeat(from, to, term, reader.Number(), reader.Number(), reader.Number(-1), reader.Number(), reader.Number())
             {
                 IsCommitStalled = reader.Bool(),
+                LeaderTimeMs = reader.Number(),
             },
             FrameKind.HeartbeatResponse => new HeartbeatResponse(from, to, term, reader.Number(), reader.Number(), reader.Number())
             {
@@ -85,7 +86,10 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             },
             FrameKind.AppendEntriesResponse => new AppendEntriesResponse(from, to, term, reader.Bool(), reader.Number(), reader.Number(), reader.Entry()),
             FrameKind.ReadIndexRequest => new ReadIndexRequest(from, to, term, new ReadId(reader.Number())),
-            FrameKind.ReadIndexResponse => new ReadIndexResponse(from, to, term, new ReadId(reader.Number()), reader.Number(-1)),
+            FrameKind.ReadIndexResponse => new ReadIndexResponse(from, to, term, new ReadId(reader.Number()), reader.Number(-1))
+            {
+                LeaderTimeMs = reader.Number(),
+            },
             FrameKind.PreVoteRequest => new PreVoteRequest(from, to, term, reader.Entry()),
             FrameKind.PreVoteResponse => new PreVoteResponse(from, to, term, reader.Bool()),
             FrameKind.VoteRequest => new VoteRequest(from, to, term, reader.Entry(), reader.Bool()),

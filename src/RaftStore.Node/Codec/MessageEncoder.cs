@@ -17,7 +17,7 @@ internal static class MessageEncoder
             Heartbeat heartbeat => Encode(envelope, heartbeat),
             HeartbeatResponse response => Encode(envelope, response),
             ReadIndexRequest request => EncodeNumbers(FrameKind.ReadIndexRequest, envelope, request.Id.Value),
-            ReadIndexResponse response => EncodeNumbers(FrameKind.ReadIndexResponse, envelope, response.Id.Value, response.Index),
+            ReadIndexResponse response => EncodeNumbers(FrameKind.ReadIndexResponse, envelope, response.Id.Value, response.Index, response.LeaderTimeMs),
             PreVoteRequest request => EncodeNumbers(FrameKind.PreVoteRequest, envelope, request.LastLog.Index, request.LastLog.Term),
             PreVoteResponse response => EncodeVote(FrameKind.PreVoteResponse, envelope, response.VoteGranted),
             VoteRequest request => Encode(envelope, request),
@@ -60,13 +60,14 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, Heartbeat heartbeat)
     {
-        FrameWriter writer = new(FrameKind.Heartbeat, envelope, 41);
+        FrameWriter writer = new(FrameKind.Heartbeat, envelope, 49);
         writer.Int64(heartbeat.LeaderCommit);
         writer.Int64(heartbeat.ReadRound);
         writer.Int64(heartbeat.EchoedStampMs);
         writer.Int64(heartbeat.QuorumAgeMs);
         writer.Int64(heartbeat.CommitAtEcho);
         writer.Bool(heartbeat.IsCommitStalled);
+        writer.Int64(heartbeat.LeaderTimeMs);
         return writer.Finish();
     }
 

@@ -92,7 +92,7 @@ internal sealed class SpaceCompactor(LoopContext context, PeerRpc rpc, JobPropos
     private void Compact(KvView view)
     {
         long account = view.Table<AuthView>().IsEnabled ? AuthAccount.ClusterNumber : 0;
-        ReadOnlyMemory<byte> command = GuardedCommand.Encode(account, CompactCommand.Encode(view.MiddleRevision));
+        ReadOnlyMemory<byte> command = GuardedCommand.Encode(new Credential(account), CompactCommand.Encode(view.MiddleRevision));
         if (proposer.TryPropose(command, freesSpace: true))
         {
             context.DiskCompactedRevision = view.MiddleRevision;

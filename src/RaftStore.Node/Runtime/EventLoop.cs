@@ -43,6 +43,9 @@ internal sealed class EventLoop
     /// <summary>The state machine; null while a snapshot is being loaded. Any thread may read this property.</summary>
     public KvStore? Store => _components.Applier.Store;
 
+    /// <inheritdoc cref="LeaderClock.OffsetMs"/>
+    public long LeaderTimeOffsetMs => _components.LeaderClock.OffsetMs;
+
     /// <summary>True if entries are waiting to be applied, so the next iteration must start at once.</summary>
     public bool HasWork => _components.Applier.HasWork;
 

@@ -39,6 +39,7 @@ internal sealed class LoopComponents
         _writes = new WritePath(context, _log, leaderless, writePool, start.Microseconds);
         Applier = new Applier(start, context, _writes);
         Reads = new ReadPath(context, leaderless, Applier);
+        LeaderClock = new LeaderClock(context, Applier);
         LogRetention retention = new(context, _log);
         SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.InitialMembers);
         SnapshotDispatcher dispatcher = new(context, _log, retention, snapshots, workers.Snapshots);
@@ -55,6 +56,7 @@ internal sealed class LoopComponents
         InOrder =
         [
             new CoreInputHandler(context, _log, _held),
+            LeaderClock,
             leaderless,
             dispatcher,
             snapshots,
@@ -82,7 +84,7 @@ internal sealed class LoopComponents
             new WaiterDeadlines(context, _writes, Reads),
         ];
 
-        Ready = new ReadyHandler(context, _log, _held, Reads, (dispatcher, installer), workers.LogFetch);
+        Ready = new ReadyHandler(context, _log, _held, LeaderClock, Reads, (dispatcher, installer), workers.LogFetch);
         StatusPublisher = new StatusPublisher(context, _log, repair, snapshots);
     }
 
@@ -90,6 +92,8 @@ internal sealed class LoopComponents
     public LoopComponent[] InOrder { get; }
 
     public ReadPath Reads { get; }
+
+    public LeaderClock LeaderClock { get; }
 
     public Applier Applier { get; }
 

@@ -9,6 +9,7 @@ internal sealed class ReadyHandler(
     LoopContext context,
     LogState log,
     HeldMessages held,
+    LeaderClock clock,
     ReadPath reads,
     (SnapshotDispatcher Dispatcher, SnapshotInstaller Installer) snapshots,
     LogFetchWorker logFetch)
@@ -41,7 +42,7 @@ internal sealed class ReadyHandler(
             }
             else
             {
-                context.Outbox.Send(message);
+                context.Outbox.Send(clock.Stamp(message));
             }
         }
 

@@ -53,6 +53,9 @@ public sealed class Replica
     /// <summary>The applied state; null while a snapshot is being loaded (<see cref="NodeStatus.Loading"/>).</summary>
     public KvView? View => _loop.Store?.Current;
 
+    /// <summary>The leader's time of day as this node last heard it, minus the time on the node's clock, in milliseconds.</summary>
+    public long LeaderTimeOffsetMs => _loop.LeaderTimeOffsetMs;
+
     /// <inheritdoc cref="KvStore.MemoryBytes"/>
     public long StoreMemoryBytes => _loop.Store?.MemoryBytes ?? 0;
 

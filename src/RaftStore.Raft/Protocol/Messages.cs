@@ -62,6 +62,9 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
 
     /// <summary>True if the leader's commit index is stalled at <see cref="CommitAtEcho"/>.</summary>
     public bool IsCommitStalled { get; init; }
+
+    /// <summary>The leader's time of day in milliseconds since 1970; 0 for none. The host sets and reads it, and Raft ignores it.</summary>
+    public long LeaderTimeMs { get; init; }
 }
 
 /// <summary>The response to <see cref="Heartbeat"/>.</summary>
@@ -104,7 +107,11 @@ public sealed record ReadIndexRequest(NodeId From, NodeId To, long Term, ReadId 
 
 /// <summary>The response to <see cref="ReadIndexRequest"/>.</summary>
 /// <param name="Index">The index to wait for, or -1 if the sender is not the leader.</param>
-public sealed record ReadIndexResponse(NodeId From, NodeId To, long Term, ReadId Id, long Index) : Message(From, To, Term);
+public sealed record ReadIndexResponse(NodeId From, NodeId To, long Term, ReadId Id, long Index) : Message(From, To, Term)
+{
+    /// <inheritdoc cref="Heartbeat.LeaderTimeMs"/>
+    public long LeaderTimeMs { get; init; }
+}
 
 /// <summary>Describes a snapshot.</summary>
 /// <param name="LastIncluded">The snapshot's last entry, which is always the end of a batch.</param>

@@ -30,7 +30,7 @@ internal sealed class AccessControlMiddleware(
             problem = null;
         }
 
-        request.Caller = caller;
+        request.Identify(caller, permissions);
         request.Fairness = fairness;
         if (log is null || request.Policy.IsUnmetered)
         {

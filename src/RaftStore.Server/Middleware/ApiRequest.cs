@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Kv;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Fairness;
 
@@ -9,6 +10,10 @@ namespace RaftStore.Server.Middleware;
 /// <param name="Policy">The policy of the request's endpoint.</param>
 internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
 {
+    private Authorizer? _authorizer;
+    private AccountPermissions _grantedAtStart = AccountPermissions.None;
+    private AccountPermissions? _lastChecked;
+
     /// <summary>The permission that the request requires, which is the endpoint's permission by default. A handler may require additional
     /// permissions.</summary>
     public RequiredPermission Permission { get; init; } = Policy.Permission!.Value;
@@ -25,6 +30,9 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// <summary>The idempotency key and the fence from the headers; null if there are none.</summary>
     public WriteGuard? Guard { get; set; }
 
+    /// <summary>The range that the response lists; null if it may hold any key that the caller could read when the request began.</summary>
+    public KeyRange? ListedRange { get; set; }
+
     /// <summary>The request's entry in the audit log; null if it has none.</summary>
     public AuditEntry? Audit { get; set; }
 
@@ -40,4 +48,34 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
 
     /// <summary>Gets the context's <see cref="ApiRequest"/>, which exists only after <see cref="ExactRoutingMiddleware"/> has run.</summary>
     public static ApiRequest Of(HttpContext context) => context.Features.GetRequiredFeature<ApiRequest>();
+
+    /// <summary>Sets the caller, and what later checks need.</summary>
+    public void Identify(in Caller caller, Authorizer authorizer)
+    {
+        Caller = caller;
+        _authorizer = authorizer;
+        _grantedAtStart = authorizer.PermissionsOf(caller);
+    }
+
+    /// <summary>Checks the caller again once the body has arrived, which a client can delay.</summary>
+    /// <returns>Null, or the error to respond with.</returns>
+    public Problem? Recheck() => _authorizer?.Check(Call);
+
+    /// <summary>Checks that a long response may continue.</summary>
+    /// <exception cref="AccessDeniedException">The caller has lost its credential, or a permission that the response may depend on.</exception>
+    public void DemandAccess()
+    {
+        if (_authorizer?.PermissionsOf(Caller) is not { } granted || granted == _lastChecked)
+        {
+            return;
+        }
+
+        bool mayRead = ListedRange is { } range ? granted.MayRead(range) : granted.MayReadAllOf(_grantedAtStart);
+        if (!mayRead || Recheck() is not null)
+        {
+            throw new AccessDeniedException(granted.IsAuthenticated);
+        }
+
+        _lastChecked = granted;
+    }
 }

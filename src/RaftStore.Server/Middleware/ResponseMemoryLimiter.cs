@@ -94,9 +94,18 @@ internal static class ResponseMemoryLimiter
     /// <returns>False if the client has disconnected.</returns>
     public static ValueTask<bool> SendAsync(this PipeWriter writer) => writer.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAsync(writer);
 
-    /// <summary>Like <see cref="SendAsync(PipeWriter)"/>, but yields to other requests after each flush (fair queuing).</summary>
-    public static ValueTask<bool> SendAndYieldAsync(this HttpResponse response) =>
-        response.BodyWriter.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAndYieldAsync(response);
+    /// <summary>Like <see cref="SendAsync(PipeWriter)"/>, but yields to other requests after each flush (fair queuing). Call it after each item.</summary>
+    /// <exception cref="AccessDeniedException">The caller has lost its access since the response began.</exception>
+    public static ValueTask<bool> SendAndYieldAsync(this HttpResponse response)
+    {
+        // A long item flushes by itself, so the client may have made us wait even if nothing is left to flush.
+        if (response.HasStarted)
+        {
+            response.HttpContext.Features.Get<ApiRequest>()?.DemandAccess();
+        }
+
+        return response.BodyWriter.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAndYieldAsync(response);
+    }
 
     /// <inheritdoc cref="FairQueuing.NextTimeSlice(in ServiceCallContext)"/>
     public static ScanTimeSlice NextTimeSlice(this HttpContext context) =>

@@ -35,7 +35,7 @@ internal sealed class AuthService(
     /// <summary>True if there is a user or a role with that name, as far as this node knows.</summary>
     public bool Knows(string name) => permissions.Rules is { } rules && (rules.FindUser(name) is not null || rules.FindRole(name) is not null);
 
-    private long NowMs => host.UnixTimeMs;
+    private long NowMs => host.LeaderTimeMs;
 
     /// <summary>Performs a linearizable read of the users, roles and tokens.</summary>
     public async ValueTask<(AuthView? Rules, Problem? Problem)> ReadAsync(ServiceCallContext call)
@@ -104,9 +104,10 @@ internal sealed class AuthService(
 
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
-        // The change can safely be proposed as Caller.Cluster, because AuthorizeUserChange checks the real caller's permissions below. The change is applied
-        // only if the auth rules have not changed since the caller was authorized.
-        return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
+        // Users may change their own password without the permission 'auth', so the change takes the cluster's account, but keeps the caller's expiry. It is
+        // applied only if the rules are still those by which AuthorizeUserChange has checked the real caller.
+        Caller elevated = call.Caller with { Account = AuthAccount.ClusterNumber };
+        return unusable ?? await ChangeAsync(call with { Caller = elevated }, rules => (condition, rules.FindUser(name)) switch
         {
             _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthChangeResult(null, denied),
             (KvConditionKind.NotExists, not null) => AuthChangeResult.Refuse(ProblemType.ConditionFailed, $"There is a user '{name}' already."),
@@ -144,6 +145,13 @@ internal sealed class AuthService(
     /// <param name="lifeMs">The token's lifetime in milliseconds; 0 for no expiry.</param>
     public async ValueTask<(NewToken? Made, Problem? Problem)> MakeTokenAsync(ServiceCallContext call, string name, IReadOnlyList<string> roles, long lifeMs)
     {
+        // The read brings the leader's time to a node that has just started.
+        (_, Problem? unread) = await ReadAsync(call);
+        if (unread is not null)
+        {
+            return (null, unread);
+        }
+
         NewToken made = new(TokenHash.NewToken(host), lifeMs == 0 ? 0 : NowMs + lifeMs);
         Problem? refused = await ChangeAsync(call, rules => rules.FindToken(name) is not null
             ? AuthChangeResult.Refuse(ProblemType.AuthConflict, $"There is a token '{name}' already. Delete it first, or choose another name.")
@@ -169,26 +177,26 @@ internal sealed class AuthService(
         }
 
         (Caller caller, Problem? wrong) = await authenticator.LogInAsync(user, password, new Caller(0, null, asked.Caller.From), cancellationToken);
-        if (wrong is not null || rules.Find(caller.Account) is not { } account)
+        if (wrong is not null || !permissions.PermissionsOf(caller).IsAuthenticated)
         {
-            return (null, wrong ?? new Problem(ProblemType.Unauthenticated, "The user has just been removed."));
+            return (null, wrong ?? new Problem(ProblemType.Unauthenticated, "The user or the password has just been changed."));
         }
 
         NewToken made = new(TokenHash.NewToken(host), NowMs + settings.LoginMs);
-        LoginSession login = new(TokenHash.Of(made.Token).Value, account.Number, account.SecretRevision, made.ExpiresMs);
+        LoginSession login = new(TokenHash.Of(made.Token).Value, caller.Account, caller.SecretRevision, made.ExpiresMs);
         ChangeOutcome outcome = await store.WriteAsync(call, new LoginCommand(login, NowMs));
         return outcome.Problem is { } refused ? (null, refused) : (made, null);
     }
 
     /// <summary>Changing a user requires the 'auth' permission, unless the user only changes their own existing password.</summary>
-    private static Problem? AuthorizeUserChange(in ServiceCallContext call, AuthView rules, string name, IReadOnlyList<string>? roles)
+    private Problem? AuthorizeUserChange(in ServiceCallContext call, AuthView rules, string name, IReadOnlyList<string>? roles)
     {
         if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && roles?.SequenceEqual(user.Roles) != false)
         {
-            return call.Caller.HasOldPassword(rules) ? Authorizer.LoginEnded() : null;
+            return permissions.Check(call with { Permission = RequiredPermission.Authenticated }, rules);
         }
 
-        return Authorizer.Check(call with { Permission = RequiredPermission.Auth }, rules);
+        return permissions.Check(call with { Permission = RequiredPermission.Auth }, rules);
     }
 
     private static AuthAccount NewAccount(AuthView rules, string name, bool isToken) =>

@@ -19,7 +19,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
 
-    /// <summary>A cache of recently validated tokens. A cached token is trusted only until the auth rules change.</summary>
+    /// <summary>The callers of recent tokens, which saves hashing them. Their credentials are still checked at each use.</summary>
     private readonly ConcurrentDictionary<string, ValidatedToken> _known = new(StringComparer.Ordinal);
 
     /// <summary>Checks a name and a password.</summary>
@@ -48,7 +48,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         return (CallerOf(account, anonymous), null);
     }
 
-    private long NowMs => host.UnixTimeMs;
+    private long NowMs => host.LeaderTimeMs;
 
     private static Caller CallerOf(AuthAccount? account, Caller anonymous) => account is null
         ? anonymous
@@ -61,14 +61,14 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
     /// <summary>Returns the user named in a client certificate, or <paramref name="anonymous"/> if there is no such user.</summary>
     public Caller Identify(Caller anonymous, AuthView rules, X509Certificate2? certificate) =>
-        NameIn(certificate) is { } name ? CallerOf(rules.FindUser(name), anonymous) : anonymous;
+        NameIn(certificate) is { } name ? CallerOf(rules.FindUser(name), anonymous) with { SecretRevision = Credential.NoSecret } : anonymous;
 
     /// <summary>Checks a token, with or without the Bearer prefix.</summary>
     /// <param name="extendsLogin">True to extend a login token's expiry to <c>--login-ttl</c> from now, as etcd does.</param>
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller anonymous, AuthView? rules, string presented, bool extendsLogin)
     {
         ReadOnlySpan<char> token = TokenIn(presented);
-        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || known.Rules != rules || known.ExpiresMs <= NowMs)
+        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || !IsValid(known.Caller, rules))
         {
             return FindAsync(anonymous, token.ToString(), extendsLogin);
         }
@@ -84,7 +84,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     /// <summary>Extends a login token's expiry to <c>--login-ttl</c> from now. Does nothing if the token is not valid on this node.</summary>
     public async ValueTask ExtendLoginAsync(string presented)
     {
-        if (Find(TokenHash.Of(TokenIn(presented).ToString()), out _) is not null)
+        if (IsValid(Find(TokenHash.Of(TokenIn(presented).ToString())), permissions.Rules))
         {
             await IdentifyAsync(new Caller(0, null, null), permissions.Rules, presented, extendsLogin: true);
         }
@@ -107,8 +107,8 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
         async Task ProposeAsync()
         {
-            LoginCommand command = LoginCommand.Extend(new LoginSession(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
-            ReadOnlyMemory<byte> acting = GuardedCommand.Encode(Caller.Cluster.Account, command.Encode());
+            LoginCommand command = LoginCommand.Extend(new LoginSession(known.Caller.Login, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
+            ReadOnlyMemory<byte> acting = GuardedCommand.Encode(Credential.Cluster, command.Encode());
             if ((await host.StartedReplica.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
             {
                 Volatile.Write(ref known.ExtendedMs, extendedMs);
@@ -123,19 +123,18 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
             return (anonymous, null);
         }
 
-        // If the token is unknown, catch up with the leader and look again, because the token may have just been created.
+        // Catch up before refusing a token that may have just been created, or a login that may have just been extended.
         TokenHash hash = TokenHash.Of(token);
-        AuthView? rules = permissions.Rules;
-        AuthAccount? account = Find(hash, out long expiresMs);
+        Caller caller = Find(hash);
         Problem? unsure = null;
-        if (account is null)
+        if (!caller.IsAuthenticated || (caller.Login != UInt128.Zero && caller.ExpiresMs <= NowMs))
         {
             unsure = OutcomeMapper.BeforeWrite(await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs));
-            rules = permissions.Rules;
-            account = Find(hash, out expiresMs);
+            caller = Find(hash);
         }
 
-        if (account is null || rules is null)
+        AuthView? rules = permissions.Rules;
+        if (!IsValid(caller, rules))
         {
             // Without authentication, a token is ignored. But a node that has not caught up since its start may not know that authentication is on.
             return (anonymous, rules is { IsEnabled: true } ? unsure ?? Authorizer.LoginEnded() : unsure is null ? null : permissions.CheckCaughtUp());
@@ -146,14 +145,14 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
             _known.Clear();
         }
 
-        Caller caller = CallerOf(account, anonymous);
-        ValidatedToken known = _known[token] = new(rules, caller, hash.Value, expiresMs) { ExtendedMs = account.IsToken ? long.MaxValue : expiresMs };
+        ValidatedToken known = new(caller) { ExtendedMs = caller.Login == UInt128.Zero ? long.MaxValue : caller.ExpiresMs };
+        _known[token] = known;
         if (extendsLogin)
         {
             Extend(known);
         }
 
-        return (caller, null);
+        return (caller with { From = anonymous.From, Connection = anonymous.Connection }, null);
     }
 
     private static bool TryReadPair(string encoded, out string user, out string password)
@@ -165,29 +164,19 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         return colon >= 0;
     }
 
-    /// <summary>The account of a token; null if the token is unknown or has expired.</summary>
-    private AuthAccount? Find(TokenHash hash, out long expiresMs)
+    /// <summary>The caller to whom a token was issued, even if it has ended since; anonymous if the token is unknown.</summary>
+    private Caller Find(TokenHash hash)
     {
-        expiresMs = 0;
-        if (permissions.Rules is not { } rules)
+        if (host.Replica?.View is { } view && view.Table<LoginsView>().TryFind(hash.Value, out LoginSession login))
         {
-            return null;
+            string? name = view.Table<AuthView>().Find(login.Account)?.Name;
+            return new Caller(login.Account, name) { SecretRevision = login.SecretRevision, ExpiresMs = login.ExpiresMs, Login = login.Hash };
         }
 
-        AuthAccount? account;
-        if (host.Replica?.View?.Table<LoginsView>().TryFind(hash.Value, out LoginSession login) == true)
-        {
-            account = rules.Find(login.Account) is { } user && user.SecretRevision == login.SecretRevision ? user : null;
-            expiresMs = login.ExpiresMs;
-        }
-        else
-        {
-            account = rules.FindTokenByHash(hash.ToString());
-            expiresMs = account is { ExpiresMs: > 0 } ? account.ExpiresMs : long.MaxValue;
-        }
-
-        return expiresMs > NowMs ? account : null;
+        return CallerOf(permissions.Rules?.FindTokenByHash(hash.ToString()), anonymous: default);
     }
+
+    private bool IsValid(in Caller caller, AuthView? rules) => rules?.IsValid(caller.CredentialOn(host.Replica?.View), NowMs) == true;
 
     /// <summary>The common name in a certificate; null if there is none.</summary>
     private string? NameIn(X509Certificate2? certificate)
@@ -202,10 +191,8 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         return name.Length > 0 ? name : null;
     }
 
-    /// <summary>A valid token.</summary>
-    /// <param name="Rules">The users, roles and tokens against which this token was validated. When the auth rules change, the node validates the token
-    /// again.</param>
-    private sealed record ValidatedToken(AuthView Rules, Caller Caller, UInt128 Hash, long ExpiresMs)
+    /// <summary>A token that was valid when it was first presented.</summary>
+    private sealed record ValidatedToken(Caller Caller)
     {
         /// <summary>When the token expires, counting any extensions that this node has proposed. A machine token is never extended.</summary>
         public long ExtendedMs;

@@ -1,3 +1,4 @@
+using RaftStore.Node;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
@@ -6,6 +7,11 @@ namespace RaftStore.Services.Auth;
 /// checks them for writes.</summary>
 internal sealed class Authorizer(ReplicaHost host)
 {
+    /// <summary>How long <see cref="TryCatchUpAsync"/> waits, in milliseconds.</summary>
+    private const int CatchUpTimeoutMs = 2000;
+
+    private readonly Lock _gate = new();
+    private Task<bool>? _nextChange;
     private AuthView? _rules;
     private bool _hasCaughtUp;
 
@@ -15,14 +21,57 @@ internal sealed class Authorizer(ReplicaHost host)
     {
         get
         {
-            _rules = host.Replica?.View?.Table<AuthView>() ?? _rules;
-            return _rules;
+            // Another thread may store older rules at any time, so the field is only the fallback.
+            AuthView? rules = host.Replica?.View?.Table<AuthView>() ?? _rules;
+            _rules = rules;
+            return rules;
         }
     }
 
     /// <summary>Checks a call against this node's local auth rules.</summary>
     /// <returns>Null if the caller has the required permission; otherwise the error.</returns>
     public Problem? Check(in ServiceCallContext call) => Check(call, Rules);
+
+    /// <summary>What a caller may do at this moment, by this node's local auth rules.</summary>
+    public AccountPermissions PermissionsOf(in Caller caller) => caller.PermissionsBy(Rules, host);
+
+    /// <summary>Checks a call again between the pieces of a long response.</summary>
+    /// <exception cref="AccessDeniedException">The caller has lost its credential or its permission.</exception>
+    public void Demand(in ServiceCallContext call)
+    {
+        if (Check(call) is { } refused)
+        {
+            throw new AccessDeniedException(isAuthenticated: refused.Type == ProblemType.Forbidden);
+        }
+    }
+
+    /// <summary>Completes when an authenticated caller's permissions no longer meet a condition on this node, or when the wait is cancelled.</summary>
+    public async Task WhenDeniedAsync(Caller caller, Func<AccountPermissions, bool> isAllowed, CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            // Subscribe first, so that a change during the check ends the wait.
+            Task<bool> change = NextChangeAsync();
+            long leftMs = caller.CredentialOn(host.Replica?.View).ExpiresMs - host.LeaderTimeMs;
+            if (!isAllowed(PermissionsOf(caller)))
+            {
+                return;
+            }
+
+            TimeSpan timeout = TimeSpan.FromMilliseconds(leftMs > 0 ? Math.Min(leftMs, int.MaxValue) : Timeout.Infinite);
+            await change.WaitAsync(timeout, host.Time, cancellationToken).SuppressThrowing();
+            if (change.IsCompleted && !await change)
+            {
+                // The node has stopped, so nothing changes any more.
+                await host.DelayAsync(Timeout.Infinite, cancellationToken).SuppressThrowing();
+            }
+        }
+    }
+
+    /// <summary>Catches up with the leader for a request that must also be served without a quorum.</summary>
+    /// <returns>False if this node has only its own state to go by.</returns>
+    public async ValueTask<bool> TryCatchUpAsync() =>
+        !host.StartedReplica.Status.IsLeaderless && await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + CatchUpTimeoutMs) == RefusalReason.None;
 
     /// <summary>Checks a call against the cluster's newest auth rules. Call this method before any change for which the state machine performs no permission
     /// check.</summary>
@@ -42,14 +91,14 @@ internal sealed class Authorizer(ReplicaHost host)
 
     /// <summary>Checks a call.</summary>
     /// <param name="rules">The users and roles. The auth rules are null until the node has loaded its data, and null rules allow every call.</param>
-    public static Problem? Check(in ServiceCallContext call, AuthView? rules)
+    public Problem? Check(in ServiceCallContext call, AuthView? rules)
     {
         if (call.Permission == RequiredPermission.None || rules is not { IsEnabled: true })
         {
             return null;
         }
 
-        AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
+        AccountPermissions granted = call.Caller.PermissionsBy(rules, host);
         if (!granted.IsAuthenticated)
         {
             return call.Caller.IsAuthenticated ? LoginEnded() : Refuse(isAuthenticated: false);
@@ -68,4 +117,20 @@ internal sealed class Authorizer(ReplicaHost host)
         => new(ProblemType.Unauthenticated, "The token is unknown or has expired. Log in again, or ask for a new one.") { IsTokenInvalid = true };
 
     private bool IsAloneWithoutAccounts() => host.IsCutOff && Rules?.Accounts.Any() == false;
+
+    /// <summary>Waits until the auth rules change. All open streams share one wait on the replica.</summary>
+    /// <returns>False if the node has stopped.</returns>
+    private Task<bool> NextChangeAsync()
+    {
+        lock (_gate)
+        {
+            if (_nextChange is not { IsCompleted: false })
+            {
+                AuthView? seen = Rules;
+                _nextChange = host.StartedReplica.WaitUntilAsync(() => Rules != seen, isBackground: true);
+            }
+
+            return _nextChange;
+        }
+    }
 }

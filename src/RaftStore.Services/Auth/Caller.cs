@@ -13,14 +13,17 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// so a client cannot deliberately collide with another connection.</summary>
     public int Connection { get; init; }
 
-    /// <summary>The revision of the password or token that the caller presented; see <see cref="AuthAccount"/>.</summary>
+    /// <inheritdoc cref="Credential.SecretRevision"/>
     public long SecretRevision { get; init; }
 
     /// <summary>The caller for requests that a node makes on behalf of the cluster, not of a client.</summary>
     public static readonly Caller Cluster = new(AuthAccount.ClusterNumber, "cluster");
 
-    /// <summary>When the caller's machine token expires, in milliseconds since 1970; 0 for never.</summary>
+    /// <summary>The expiry of the caller's token or login when the request began; see <see cref="CredentialOn"/>.</summary>
     public long ExpiresMs { get; init; }
+
+    /// <summary>The hash of the caller's login token; 0 if the caller has no login.</summary>
+    public UInt128 Login { get; init; }
 
     /// <summary>The user name from a failed login; otherwise null.</summary>
     public string? Claimed { get; init; }
@@ -32,16 +35,22 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>True if the caller is authenticated.</summary>
     public bool IsAuthenticated => Account != 0;
 
-    /// <summary>True if the caller's open watch and lease renewal streams continue after a password change, as in etcd.</summary>
-    public bool SurvivesPasswordChange { get; init; }
+    /// <summary>The caller's credential. A login may have been extended or evicted since the request began.</summary>
+    /// <param name="view">The node's latest state; null while it loads a snapshot.</param>
+    public Credential CredentialOn(KvView? view)
+    {
+        const long LongAgoMs = 1;
+        long expiresMs = ExpiresMs;
+        if (Login != UInt128.Zero && view is not null)
+        {
+            expiresMs = view.Table<LoginsView>().TryFind(Login, out LoginSession login) ? login.ExpiresMs : LongAgoMs;
+        }
 
-    /// <summary>True if the caller's token has expired since it was checked.</summary>
-    public bool HasExpired(TimeProvider time) => ExpiresMs > 0 && ExpiresMs <= time.GetUtcNow().ToUnixTimeMilliseconds();
+        return new Credential(Account, SecretRevision, expiresMs);
+    }
 
-    /// <summary>True if the password has changed since the caller logged in.</summary>
-    public bool HasOldPassword(AuthView rules) => rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision;
-
-    /// <summary>The caller's current permissions. Open streams call this method to check that the caller still has access.</summary>
-    public AccountPermissions PermissionsBy(AuthView rules, TimeProvider time) =>
-        HasExpired(time) || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.None : rules.PermissionsOf(Account);
+    /// <summary>What the caller may do at this moment.</summary>
+    /// <param name="rules">Null until the node has loaded its data, which allows everything.</param>
+    public AccountPermissions PermissionsBy(AuthView? rules, ReplicaHost host) =>
+        rules is { IsEnabled: true } ? rules.PermissionsOf(CredentialOn(host.Replica?.View), host.LeaderTimeMs) : AccountPermissions.All;
 }

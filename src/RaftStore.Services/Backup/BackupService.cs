@@ -61,7 +61,7 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
                 : status.Loading is not null ? OutcomeMapper.Loading() : OutcomeMapper.ShuttingDown();
         }
 
-        if (Authorizer.Check(call, captured.View.Table<AuthView>()) is { } forbidden)
+        if (permissions.Check(call, captured.View.Table<AuthView>()) is { } forbidden)
         {
             return forbidden;
         }

@@ -21,10 +21,7 @@ internal sealed class WatchSession : IAsyncDisposable
     /// revision.</summary>
     private const long MaxHistoryBytes = 32 << 20;
 
-    /// <summary>How long a new watch waits for this node to catch up, in milliseconds.</summary>
-    private const int ConfirmTimeoutMs = 2000;
-
-    /// <summary>For how long further watches of the stream may rely on that confirmation, in milliseconds.</summary>
+    /// <summary>For how long further watches of the stream may rely on a quorum's confirmation, in milliseconds.</summary>
     private const int ConfirmReuseMs = 100;
 
     /// <summary>How many watches are read or closed before other work gets a turn. That takes about a millisecond.</summary>
@@ -190,12 +187,12 @@ internal sealed class WatchSession : IAsyncDisposable
                 (stream, problem) = await OpenAsync(query!, request.StartRevision);
             }
         }
-        catch (AccessDeniedException denied)
+        catch (AccessDeniedException denied) when (EndsOnlyTheWatch(denied))
         {
             refusal = ReasonOf(EtcdErrors.Of(denied));
         }
 
-        if (problem?.Type == ProblemType.Unauthenticated)
+        if (problem?.Type == ProblemType.Unauthenticated && !_call.Service.Caller.IsAuthenticated)
         {
             refusal = ReasonOf(EtcdErrors.Of(problem));
         }
@@ -250,19 +247,13 @@ internal sealed class WatchSession : IAsyncDisposable
     /// revision, as in etcd.</summary>
     private async ValueTask<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
     {
-        long after = startRevision - 1;
-        if (startRevision == 0)
+        if ((startRevision == 0 || _call.Service.Caller.IsAuthenticated) && NeedsConfirmation(_host.StartedReplica.Status))
         {
-            if (NeedsConfirmation(_host.StartedReplica.Status))
-            {
-                long nowMs = _host.Clock.NowMs;
-                bool isConfirmed = await _host.StartedReplica.ConfirmReadAsync(nowMs + ConfirmTimeoutMs) == RefusalReason.None;
-                _confirmedUntilMs = isConfirmed ? _host.Clock.NowMs + ConfirmReuseMs : long.MinValue;
-            }
-
-            after = _host.StartedReplica.View?.Revision ?? 0;
+            bool isConfirmed = await _service.TryCatchUpAsync();
+            _confirmedUntilMs = isConfirmed ? _host.Clock.NowMs + ConfirmReuseMs : long.MinValue;
         }
 
+        long after = startRevision == 0 ? _host.StartedReplica.View?.Revision ?? 0 : startRevision - 1;
         return await _service.WatchAsync(_call.Service, query, after, _owner);
     }
 
@@ -323,6 +314,9 @@ internal sealed class WatchSession : IAsyncDisposable
     private static WatchResponse Denial(EtcdWatcher watch, AccessDeniedException denied) =>
         new() { WatchId = watch.Id, Canceled = true, CancelReason = ReasonOf(EtcdErrors.Of(denied)) };
 
+    /// <summary>The end of a login ends the whole stream instead: clients resume a broken stream, but never a cancelled watch.</summary>
+    private bool EndsOnlyTheWatch(AccessDeniedException denied) => denied.IsAuthenticated || !_call.Service.Caller.IsAuthenticated;
+
     private WatchResponse Refusal(string reason) =>
         new() { Header = _host.Header(), WatchId = NoWatch, Created = true, Canceled = true, CancelReason = reason };
 
@@ -372,7 +366,7 @@ internal sealed class WatchSession : IAsyncDisposable
         {
             watch.IsCatchingUp = !watch.Stream.TryReadNew(watch.Unsent = []);
         }
-        catch (AccessDeniedException denied)
+        catch (AccessDeniedException denied) when (EndsOnlyTheWatch(denied))
         {
             End(batch, Denial(watch, denied));
             return;
@@ -402,7 +396,7 @@ internal sealed class WatchSession : IAsyncDisposable
                     await watch.Stream.CatchUpAsync(watch.Unsent!, Timeout.InfiniteTimeSpan, _interrupt.Token);
                 }
             }
-            catch (AccessDeniedException denied)
+            catch (AccessDeniedException denied) when (EndsOnlyTheWatch(denied))
             {
                 denial = Denial(watch, denied);
             }

@@ -95,9 +95,8 @@ internal sealed class KvService(
         return read;
     }
 
-    /// <summary>Rechecks that the caller may read a range. The caller's permission may be revoked while a long response is being sent.</summary>
-    public bool MayStillRead(in ServiceCallContext call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
-        || (Authorizer.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
+    /// <summary>True if the caller may read a range at this moment, as far as this node knows.</summary>
+    public bool MayStillRead(in ServiceCallContext call, KeyRange range) => permissions.PermissionsOf(call.Caller).MayRead(range);
 
     /// <summary>Deletes a range, and returns the deleted items. The caller must dispose of the outcome.</summary>
     public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCallContext call, KeyRange range)
@@ -319,18 +318,19 @@ internal sealed class KvService(
                 return RefuseWrite(RefusalReason.NodeQuota);
             }
 
-            // The state machine checks the account's permissions again when it applies the command.
-            ReadOnlyMemory<byte> command = GuardedCommand.Encode(call.Caller.Account, unguarded, call.Guard);
+            // The state machine checks the credential and its permissions again when it applies the command.
+            ReadOnlyMemory<byte> command = GuardedCommand.Encode(call.Caller.CredentialOn(View), unguarded, call.Guard);
             RecordKeys(call, command.Span, unguarded.Span);
             if (call.Caller.IsAuthenticated && !MayPropose(call.Caller, command))
             {
-                // Catch up before refusing, because this node may not know a newly granted permission yet.
+                // Catch up before refusing, because this node may not know a new permission or the extension of a login yet.
                 RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
                 if (unsure != RefusalReason.None)
                 {
                     return RefuseWrite(unsure);
                 }
 
+                command = GuardedCommand.Encode(call.Caller.CredentialOn(View), unguarded, call.Guard);
                 if (!MayPropose(call.Caller, command))
                 {
                     return Deny(call);
@@ -355,11 +355,10 @@ internal sealed class KvService(
         }
     }
 
-    /// <summary>Refuses a write as the state machine would. The account may have been deleted since the request began, and its client must then log in
-    /// again.</summary>
+    /// <summary>Refuses a write as the state machine would.</summary>
     private ChangeOutcome Deny(in ServiceCallContext call)
     {
-        bool hasAccount = permissions.Rules!.PermissionsOf(call.Caller.Account).IsAuthenticated;
+        bool hasAccount = permissions.PermissionsOf(call.Caller).IsAuthenticated;
         KvResult denied = new(hasAccount ? KvStatus.Forbidden : KvStatus.Unauthenticated, View?.Revision ?? 0, 0, 0, null);
         return OutcomeOf(call, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, denied));
     }
@@ -367,7 +366,9 @@ internal sealed class KvService(
     private static ChangeOutcome OutcomeOf(in ServiceCallContext call, in WriteOutcome written)
     {
         call.Audit?.NoteRevision(written.Result.Revision);
-        return new ChangeOutcome(written.Result, OutcomeMapper.OfWrite(written));
+        bool hasLoginEnded = written.Result.Status == KvStatus.Unauthenticated && call.Caller.IsAuthenticated;
+        Problem? problem = hasLoginEnded ? Authorizer.LoginEnded() : OutcomeMapper.OfWrite(written);
+        return new ChangeOutcome(written.Result, problem);
     }
 
     private static ChangeOutcome RefuseWrite(RefusalReason reason) => new(default, OutcomeMapper.BeforeWrite(reason));
@@ -386,8 +387,7 @@ internal sealed class KvService(
         }
     }
 
-    private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
-        permissions.Rules is not { IsEnabled: true } rules || KvCommand.IsAllowed(command.Span, rules.PermissionsOf(caller.Account));
+    private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) => KvCommand.IsAllowed(command.Span, permissions.PermissionsOf(caller));
 
     /// <summary>A call's deadline, in milliseconds on the node's clock.</summary>
     public long DeadlineOf(in ServiceCallContext call) => call.DeadlineFrom(host.Clock.NowMs, settings);
@@ -419,13 +419,13 @@ internal sealed class KvService(
         Action<KeyRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false } ? traffic.Sample(call.Caller) : null;
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null || observer is not null))
         {
-            AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
+            AccountPermissions granted = call.Caller.PermissionsBy(rules, host);
             if (observer is not null)
             {
                 granted = granted.WithObserver(observer);
             }
 
-            problem = Authorizer.Check(call, rules) ?? problem;
+            problem = permissions.Check(call, rules) ?? problem;
             view = view.For(call.Audit?.Telling(granted, view.Revision) ?? granted);
             reader?.Restrict(view);
         }

@@ -15,9 +15,12 @@ internal sealed class LeaseService
     /// <summary>How long a caller waits for the leader to tell a lease's remaining time, in milliseconds.</summary>
     private const int QueryTimeoutMs = 500;
 
+    private static readonly ServiceCallContext OwnCall = new(Caller.Cluster, RequiredPermission.Authenticated);
+
     private readonly ReplicaHost _host;
     private readonly KvService _store;
     private readonly Authorizer _permissions;
+    private readonly LeaseBatcher<Problem?> _catchingUp;
     private readonly LeaseBatcher<KvResult?> _inMemory;
     private readonly LeaseBatcher<ChangeOutcome> _logged;
     private readonly LeaseBatcher<long?> _queries;
@@ -30,6 +33,7 @@ internal sealed class LeaseService
         _host = host;
         _store = store;
         _permissions = permissions;
+        _catchingUp = new LeaseBatcher<Problem?>(CatchUpAsync);
         _inMemory = new LeaseBatcher<KvResult?>(RenewInMemoryAsync);
         _logged = new LeaseBatcher<ChangeOutcome>(RenewInLogAsync);
         _queries = new LeaseBatcher<long?>(QueryAsync);
@@ -122,7 +126,7 @@ internal sealed class LeaseService
     private async Task<ChangeOutcome[]> RenewInLogAsync(long[] ids)
     {
         long slowMs = _host.Clock.NowMs + LeaseReport.ResponseTimeMs;
-        ChangeOutcome outcome = await _store.WriteAsync(new ServiceCallContext(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids));
+        ChangeOutcome outcome = await _store.WriteAsync(OwnCall, new RenewLeasesCommand(ids));
         if (_host.Clock.NowMs < slowMs)
         {
             _isTooSlow = false;
@@ -157,14 +161,21 @@ internal sealed class LeaseService
     /// <returns>Null if the caller may renew the lease.</returns>
     private async ValueTask<Problem?> AuthorizeAsync(ServiceCallContext call, long id)
     {
-        if (_permissions.Rules is not { IsEnabled: true } || CheckRenewal(call.Caller, id) is null)
+        // A cluster that never had a user saves the round trip. In any other, authentication may have just been turned on.
+        if (call.Caller.Account == AuthAccount.ClusterNumber || _permissions.Rules is { Revision: 0 })
         {
             return null;
         }
 
-        // Catch up before refusing: this node may not yet know the lease or a newly granted permission.
-        RefusalReason unsure = await _host.StartedReplica.ConfirmReadAsync(_store.DeadlineOf(call));
-        return OutcomeMapper.BeforeWrite(unsure) ?? CheckRenewal(call.Caller, id);
+        Problem? unsure = await _catchingUp.AddAsync(id, call.Caller.Connection);
+        return unsure ?? CheckRenewal(call.Caller, id);
+    }
+
+    private async Task<Problem?[]> CatchUpAsync(long[] ids)
+    {
+        long deadlineMs = _store.DeadlineOf(OwnCall);
+        Problem? unsure = OutcomeMapper.BeforeWrite(await _host.StartedReplica.ConfirmReadAsync(deadlineMs));
+        return Array.ConvertAll(ids, _ => unsure);
     }
 
     private Problem? CheckRenewal(in Caller caller, long id)
@@ -174,7 +185,7 @@ internal sealed class LeaseService
             return OutcomeMapper.Loading();
         }
 
-        AccountPermissions granted = caller.PermissionsBy(view.Table<AuthView>(), _host.Time);
+        AccountPermissions granted = caller.PermissionsBy(view.Table<AuthView>(), _host);
         if (!granted.IsAuthenticated)
         {
             return Authorizer.LoginEnded();

@@ -39,7 +39,7 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
 
         NodeLog.OwnQuotaReached(log, view.UsedBytes, settings.QuotaBytes, view.AppliedIndex);
         ReadOnlyMemory<byte> change = new SettingsCommand([new KvSettingChange(KvSetting.Find("readOnly")!, 1)]).Encode();
-        return (await replica.WriteAsync(GuardedCommand.Encode(Caller.Cluster.Account, change), DeadlineMs)).Certainty != WriteCertainty.Applied;
+        return (await replica.WriteAsync(GuardedCommand.Encode(Credential.Cluster, change), DeadlineMs)).Certainty != WriteCertainty.Applied;
     }
 
     /// <summary>Enforces the quota against writes that arrive through other nodes. They can push the store over the quota before this node notices. Runs until

@@ -47,25 +47,13 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     public async ValueTask<LockOutcome> WaitForTurnAsync(ServiceCallContext call, byte[] name, long lease, long waitMs, CancellationToken caller)
     {
         long endMs = host.Clock.NowMs + waitMs;
-        LockClaim? claim = FindClaim(name, lease);
-        if (claim is null || Authorize(call, name) is not null)
+        ReadOutcome read = await store.ReadAsync(call, default);
+        if ((read.Problem ?? Authorize(call, name)) is { } refused)
         {
-            // This node may not know the claim or the permission yet.
-            ReadOutcome read = await store.ReadAsync(call, default);
-            if (read.Problem is { } refused)
-            {
-                return LockOutcome.Refused(refused);
-            }
-
-            claim = FindClaim(name, lease);
+            return LockOutcome.Refused(refused);
         }
 
-        if (Authorize(call, name) is { } denied)
-        {
-            return LockOutcome.Refused(denied);
-        }
-
-        if (claim is null)
+        if (read.View!.Locks.Queue(name).FirstOrDefault(queued => queued.Lease == lease) is not { } claim)
         {
             return LockOutcome.Refused(Lost);
         }
@@ -187,7 +175,7 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         while (!end.IsCancellationRequested)
         {
             long leftMs = endMs - host.Clock.NowMs;
-            bool isWoken = await _waiters.WaitAsync(ticket, ttlMs > 0 ? Math.Min(leftMs, ttlMs / 3) : leftMs, end.Token);
+            bool isWoken = await WaitForChangeAsync(call.Caller, ticket, ttlMs > 0 ? Math.Min(leftMs, ttlMs / 3) : leftMs, end.Token);
             if (end.IsCancellationRequested || (!isWoken && host.Clock.NowMs >= endMs))
             {
                 break;
@@ -212,7 +200,24 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             }
         }
 
-        return host.Stopping.IsCancellationRequested ? LockOutcome.Refused(OutcomeMapper.ShuttingDown()) : new LockOutcome(ticket, IsHolder: false);
+        Problem? refused = host.Stopping.IsCancellationRequested ? OutcomeMapper.ShuttingDown() : Authorize(call, ticket.Claim.Name.Span);
+        return refused is null ? new LockOutcome(ticket, IsHolder: false) : LockOutcome.Refused(refused);
+    }
+
+    /// <summary>Like <see cref="LockWaiters.WaitAsync"/>, but also wakes a caller who may no longer hold the lock, so that its claim leaves the queue.</summary>
+    private async Task<bool> WaitForChangeAsync(Caller caller, LockTicket ticket, long waitMs, CancellationToken cancellationToken)
+    {
+        if (!caller.IsAuthenticated)
+        {
+            return await _waiters.WaitAsync(ticket, waitMs, cancellationToken);
+        }
+
+        KeyRange keys = LockClaim.RangeOf(ticket.Claim.Name.Span);
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task<bool> turn = _waiters.WaitAsync(ticket, waitMs, end.Token);
+        Task first = await Task.WhenAny(turn, permissions.WhenDeniedAsync(caller, granted => granted.MayWrite(keys), end.Token));
+        await end.CancelOnContextAsync();
+        return first != turn || await turn;
     }
 
     /// <summary>Finds out whether a claim holds its lock. This node may be behind, so it catches up first, with a renewal or a read. The renewal also gives
@@ -301,16 +306,14 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         }
     }
 
-    private LockClaim? FindClaim(byte[] name, long lease) => View?.Locks.Queue(name).FirstOrDefault(claim => claim.Lease == lease);
-
     /// <summary>Checks that a caller may hold a lock, according to this node's newest auth rules. They may have changed during the wait.</summary>
     private Problem? Authorize(in ServiceCallContext call, ReadOnlySpan<byte> name)
     {
-        if (permissions.Rules is not { IsEnabled: true } rules || rules.PermissionsOf(call.Caller.Account).MayWrite(LockClaim.RangeOf(name)))
+        if (permissions.PermissionsOf(call.Caller).MayWrite(LockClaim.RangeOf(name)))
         {
             return null;
         }
 
-        return Authorizer.Check(call, rules) ?? Authorizer.Refuse(isAuthenticated: true);
+        return permissions.Check(call) ?? Authorizer.Refuse(isAuthenticated: true);
     }
 }

@@ -213,7 +213,14 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
     /// <param name="check">A callback that validates the change before it is proposed; null to skip validation.</param>
     private async ValueTask<MemberChangeOutcome> ChangeAsync(ServiceCallContext call, MembershipChange change, Func<ValueTask<Problem?>>? check = null)
     {
-        if ((await permissions.CheckNewestAsync(call, DeadlineOf(call)) ?? (check is null ? null : await check())) is { } refused)
+        Problem? refused = await permissions.CheckNewestAsync(call, DeadlineOf(call));
+        if (refused is null && check is not null)
+        {
+            // The validation asks other machines, which may take seconds.
+            refused = await check() ?? await permissions.CheckNewestAsync(call, DeadlineOf(call));
+        }
+
+        if (refused is not null)
         {
             return new MemberChangeOutcome(default, Members, refused);
         }

@@ -30,6 +30,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
         RulesVersion newest = supported.Values.Append(RulesVersion.Latest).Max();
         return newest == active ? (active, active, null)
             : (active, newest, Refusal(replica.Status.Configuration, supported, newest)
+                ?? await permissions.CheckNewestAsync(call, deadlineMs)
                 ?? OutcomeMapper.OfWrite(await replica.WriteAsync(new UpgradeRulesCommand(newest).Encode(), deadlineMs)));
     }
 

@@ -10,7 +10,7 @@ namespace RaftStore.Services.Watches;
 
 /// <summary>Opens watches for every API. Thread-safe.</summary>
 internal sealed partial class WatchService(
-    ReplicaHost host, KvService store, ClientLimits limits, FairQueuing fairness, ServerSettings settings, ILoggerFactory loggers)
+    ReplicaHost host, KvService store, Authorizer permissions, ClientLimits limits, FairQueuing fairness, ServerSettings settings, ILoggerFactory loggers)
 {
     /// <summary>The memory of an idle watch, without its keys.</summary>
     private const int WatchBytes = 2 << 10;
@@ -29,23 +29,29 @@ internal sealed partial class WatchService(
     /// <summary>Creates the owner for the watches of one request.</summary>
     public WatchOwner NewOwner(in Caller caller) => new(host, _hub, fairness, caller);
 
+    /// <inheritdoc cref="Authorizer.TryCatchUpAsync"/>
+    public ValueTask<bool> TryCatchUpAsync() => permissions.TryCatchUpAsync();
+
     /// <summary>Begins a watch.</summary>
     /// <param name="after">The watch reports the changes after this revision. If null, the watch starts at the cluster's current revision.</param>
-    /// <param name="owner">The owner of the call's watches; null if this is the only one.</param>
+    /// <param name="owner">The owner of the call's watches; null if this is the only one. An owner calls <see cref="TryCatchUpAsync"/> itself.</param>
     public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCallContext call, WatchQuery query, long? after, WatchOwner? owner = null)
     {
+        if (after is not null && owner is null && call.Caller.IsAuthenticated)
+        {
+            await TryCatchUpAsync();
+        }
+
         ReadOutcome read = await store.ReadAsync(call, new ReadConstraints(IsStale: after is not null));
         if (read.View is not { } view || read.Problem is not null)
         {
             return (null, read.Problem);
         }
 
-        AuthView rules = view.Table<AuthView>();
-        AccountPermissions granted = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.PermissionsBy(rules, host.Time);
-        if (!view.MayRead(query.Keys) || !granted.IsAuthenticated)
+        if (!view.MayRead(query.Keys))
         {
             call.Audit?.Write(ProblemType.Forbidden.Name);
-            throw new AccessDeniedException(granted.IsAuthenticated);
+            throw new AccessDeniedException(view.Permissions.IsAuthenticated);
         }
 
         call.Audit?.Write("ok");

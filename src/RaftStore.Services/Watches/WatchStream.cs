@@ -27,6 +27,7 @@ internal sealed class WatchStream : IDisposable
     private long _revisionLead;
     private bool _isInFuture;
     private AuthView _rules;
+    private AccountPermissions? _granted;
     private long _handled;
     private long _quietUpTo;
 
@@ -314,27 +315,23 @@ internal sealed class WatchStream : IDisposable
         _permit = null;
     }
 
-    /// <summary>Checks the caller's permissions again if the rules have changed.</summary>
+    /// <summary>Checks the caller's permissions again.</summary>
     /// <param name="view">The state that holds the permissions; null if the node has no loaded state. The state must be at least as new as the changes that the
     /// watch is about to return.</param>
     private void CheckPermissions(KvView? view)
     {
-        if (Owner.Caller.HasExpired(Host.Time))
-        {
-            throw new AccessDeniedException(isAuthenticated: false);
-        }
-
-        if (view?.Table<AuthView>() is not { } rules || rules == _rules)
+        _rules = view?.Table<AuthView>() ?? _rules;
+        AccountPermissions granted = Owner.Caller.PermissionsBy(_rules, Host);
+        if (granted == _granted)
         {
             return;
         }
 
-        AccountPermissions granted = Owner.Caller.PermissionsBy(rules, Host.Time);
         if (!granted.MayRead(Query.Keys))
         {
             throw new AccessDeniedException(granted.IsAuthenticated);
         }
 
-        _rules = rules;
+        _granted = granted;
     }
 }

@@ -135,22 +135,6 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         Assert.Equal(200, await AskAsync("PUT", "/v1/kv/app/x", "1", $"Basic {_ada}:new"));
     }
 
-    // Defect: it ended with "user name is empty". With etcd 3.5.30 it goes on.
-    [Fact]
-    public async Task EtcdWatch_OwnPasswordChanges_GoesOn()
-    {
-        using EtcdCaller etcd = new(Server.BaseAddress);
-        Metadata token = [new("token", (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = _ada, Password = "hers" })).Token!)];
-        using var watch = etcd.Open(EtcdMethods.Watch, token);
-        await watch.CreateAsync(new WatchCreateRequest { Key = EtcdCaller.Bytes($"app/{_ada}") });
-        Assert.False((await watch.NextAsync()).Canceled);
-
-        await etcd.CallAsync(EtcdMethods.UserChangePassword, new UserChangePasswordRequest { Name = _ada, Password = "new" }, token);
-        Assert.Equal(200, await AskAsync("PUT", $"/v1/kv/app/{_ada}", "1", Root));
-
-        Assert.Single((await watch.NextAsync()).Events!);
-    }
-
     // Defect: giving the lock back deleted the key, although ending the lease was refused.
     [Fact]
     public async Task Lock_WithAKeyOfSomebodyElseOnItsLease_CannotBeGivenBack()
@@ -284,21 +268,6 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         string read = await lines.ReadToEndAsync();
         Assert.Contains(Convert.ToBase64String("seen"u8), read);
         Assert.DoesNotContain(Convert.ToBase64String("unseen"u8), read);
-    }
-
-    [Fact]
-    public async Task Watch_AddedToAStreamAfterThePasswordChanged_IsRefused()
-    {
-        using EtcdCaller etcd = new(Server.BaseAddress);
-        string token = (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = _ada, Password = "hers" })).Token!;
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch, new Metadata { { "token", token } });
-        await stream.CreateAsync(new WatchCreateRequest { Key = "other"u8.ToArray() });
-        await stream.NextAsync();
-
-        await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"password":"new"}""", Root);
-        await stream.CreateAsync(new WatchCreateRequest { Key = "app/x"u8.ToArray() });
-
-        Assert.True((await stream.NextAsync()).Canceled);
     }
 
     [Fact]

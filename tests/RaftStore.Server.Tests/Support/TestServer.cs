@@ -65,7 +65,7 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
     public static TestServer Start(params (string Name, string Value)[] settings) => new(settings, log: null, configure: null);
 
     /// <summary>Starts a node whose web host the test changes.</summary>
-    public static TestServer StartWith(Action<IWebHostBuilder> configure) => new([], log: null, configure);
+    public static TestServer StartWith(Action<IWebHostBuilder> configure, params (string Name, string Value)[] settings) => new(settings, log: null, configure);
 
     /// <summary>Starts a node that writes all its log lines to <paramref name="log"/>.</summary>
     public static TestServer StartLogging(ILoggerFactory? log, params (string Name, string Value)[] settings) => new(settings, log, configure: null);

@@ -8,7 +8,7 @@ internal static class Guards
     private static readonly WriteGuard None = new(OnceKey: null, Acknowledged: 0, Lock: null, Token: 0);
 
     public static ReadOnlyMemory<byte> As(long account, ReadOnlySpan<byte> command) => CommandLayout.TryRead(command, out GuardedCommand guarded)
-        ? GuardedCommand.Encode(account, guarded.Inner.ToArray(), guarded.Guard) : GuardedCommand.Encode(account, command.ToArray());
+        ? GuardedCommand.Encode(new(account), guarded.Inner.ToArray(), guarded.Guard) : GuardedCommand.Encode(new(account), command.ToArray());
 
     public static ReadOnlyMemory<byte> Once(string key, ReadOnlySpan<byte> command, long acknowledged = 0) =>
         Change(command, guard => guard with { OnceKey = key, Acknowledged = acknowledged });
@@ -20,9 +20,9 @@ internal static class Guards
     {
         if (CommandLayout.TryRead(command, out GuardedCommand guarded))
         {
-            return GuardedCommand.Encode(guarded.Account, guarded.Inner.ToArray(), change(guarded.Guard ?? None));
+            return GuardedCommand.Encode(guarded.Credential, guarded.Inner.ToArray(), change(guarded.Guard ?? None));
         }
 
-        return GuardedCommand.Encode(account: 0, command.ToArray(), change(None));
+        return GuardedCommand.Encode(credential: default, command.ToArray(), change(None));
     }
 }

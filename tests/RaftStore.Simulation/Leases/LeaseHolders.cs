@@ -36,20 +36,42 @@ internal sealed class LeaseHolders(ClientContext context, LeaseInvariants rules)
     private const long MaxLogErrorMs = MaxLeaderErrorMs + 1_100;
 
     private const long RetryMs = 100;
+    private const int Count = 8;
+    private const string User = "holder";
 
     private readonly RandomStream _random = context.RandomFor("lease holders");
+    private readonly Administrator _administrator = new(context);
+    private readonly ServiceClient[] _clients = [.. Enumerable.Range(1, Count).Select(address => new ServiceClient(context, User, address))];
 
     public LeasePhase Phase { get; set; }
 
     public int PendingRequests { get; private set; }
 
-    public void Start(int count)
+    /// <summary>Turns authentication on, and logs the holders in.</summary>
+    public async Task SetUpAccountsAsync()
     {
-        for (int number = 0; number < count; number++)
+        await _administrator.AddUserAsync(User);
+        await _administrator.EnableAuthenticationAsync(_clients);
+    }
+
+    public void Start()
+    {
+        foreach (ServiceClient client in _clients)
         {
-            ServiceClient client = new(context, "holder", address: number + 1);
             context.Start(() => RunAsync(client));
         }
+    }
+
+    /// <summary>Keeps taking the permission from one more holder.</summary>
+    public async Task RevokePermissionsAsync()
+    {
+        PendingRequests++;
+        for (; Phase != LeasePhase.Abandoned; await context.DelayAsync(RetryMs))
+        {
+            await _administrator.RevokeWhileRenewingAsync();
+        }
+
+        PendingRequests--;
     }
 
     private async Task RunAsync(ServiceClient client)

@@ -12,7 +12,6 @@ namespace RaftStore.Simulation.Scenarios;
 /// that the promises can be checked to a few milliseconds.</summary>
 internal static class LeaseScenario
 {
-    private const int Holders = 8;
     private const long WarmUpMs = 1_500;
     private const long SteadyMs = 4_000;
     private const long CalmMs = 8_000;
@@ -26,9 +25,10 @@ internal static class LeaseScenario
     public static FaultProfile Draw(ulong seed)
     {
         RandomStream random = new(seed, "profile of the lease run");
+        bool hasAccounts = new RandomStream(seed, "accounts of the lease run").OneIn(3);
         FaultProfile profile = new()
         {
-            Services = new ServiceProfile(HasMachineFaults: true, HasAccounts: false, HostileTenants: 0, Logins: 0, CompactEveryMs: 0),
+            Services = new ServiceProfile(HasMachineFaults: true, hasAccounts, HostileTenants: 0, Logins: 0, CompactEveryMs: 0),
             Machines = random.OneIn(4) ? 5 : 3,
             DiskStallPerMille = random.OneIn(4) ? 0 : (int)random.Between(10, 60),
             SnapshotLogBytes = random.Between(8 << 10, 32 << 10),
@@ -41,19 +41,31 @@ internal static class LeaseScenario
     {
         ReferenceStore reference = world.Invariants.Model.Reference!;
         LeaseInvariants rules = new(world, reference);
-        LeaseHolders holders = new(new ClientContext(world), rules);
+        ClientContext clients = new(world);
+        LeaseHolders holders = new(clients, rules);
         world.BeforeChecks += rules.AfterIteration;
         world.IsHealed = true;
         world.FormCluster();
         SimAssert.That(world.Within(MaxWaitMs, () => world.Leader is not null), "a new cluster elects no leader");
+        if (clients.Profile.HasAccounts)
+        {
+            clients.Start(holders.SetUpAccountsAsync);
+            SimAssert.That(world.Within(MaxWaitMs, () => clients.IsIdle), "the administrator cannot set up the accounts");
+        }
+
         world.RunFor(WarmUpMs);
 
-        holders.Start(Holders);
+        holders.Start();
         Enter(LeasePhase.Steady, WarmUpMs);
         long index = reference.View.AppliedIndex;
         world.RunFor(SteadyMs);
         long entries = reference.View.AppliedIndex - index;
         SimAssert.That(entries == 0, $"renewals that were all on time have written {entries} log entries");
+        if (clients.Profile.HasAccounts)
+        {
+            clients.Start(holders.RevokePermissionsAsync);
+        }
+
         Enter(LeasePhase.Calm, CalmMs);
 
         world.StartFaults();

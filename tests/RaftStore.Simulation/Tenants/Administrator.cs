@@ -81,6 +81,36 @@ internal sealed class Administrator(ClientContext context)
         }
     }
 
+    /// <summary>I16: no node confirms a renewal that was sent after its permission was revoked.</summary>
+    public async Task RevokeWhileRenewingAsync()
+    {
+        const int Renewals = 4;
+        await PutRoleAsync(Guest, "key");
+        (KvResult granted, _) = await _guest.WriteAsync(new GrantLeaseCommand(0, TtlMs: 3_000));
+        if (granted.Lease is not { Id: var id })
+        {
+            return;
+        }
+
+        byte[] key = Encoding.ASCII.GetBytes($"key{id}");
+        (_, Problem? unattached) = await _guest.WriteAsync((host, call) => host.Store.WriteAsync(call, new PutCommand(key, [], lease: LeaseBinding.Of(id))));
+        if (unattached is not null)
+        {
+            return;
+        }
+
+        await RenewAsync();
+        await context.DelayAsync(_random.Between(1, 1_000));
+        await PutRoleAsync(Guest);
+        foreach ((_, Problem? problem) in await Task.WhenAll(Enumerable.Range(0, Renewals).Select(_ => RenewAsync())))
+        {
+            SimAssert.That(problem is not null, $"lease {id} is renewed after its holder's permission was revoked");
+            context.World.Coverage.Hit("renewal refused after its permission was revoked", problem!.Type == ProblemType.Forbidden ? 1 : 0);
+        }
+
+        Task<(KvResult, Problem?)> RenewAsync() => _guest.WriteAsync((host, call) => host.Leases.RenewAsync(call, id), RequiredPermission.Authenticated);
+    }
+
     /// <summary>Creates a user who has the role of the same name.</summary>
     private Task PutUserAsync(string name) =>
         RetryAsync((accounts, call) => accounts.PutUserAsync(call, name, ServiceClient.PasswordOf(name), [name], KvConditionKind.None));

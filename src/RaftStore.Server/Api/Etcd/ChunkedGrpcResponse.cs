@@ -51,6 +51,7 @@ internal sealed class ChunkedGrpcResponse
             {
                 await FlushAsync(context, chunk);
                 await context.NextTimeSlice();
+                ApiRequest.Of(context).DemandAccess();
             }
         }
 

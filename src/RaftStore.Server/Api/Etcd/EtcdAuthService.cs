@@ -6,7 +6,7 @@ using RaftStore.Services.Accounts;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Auth</c>: users and roles.</summary>
-internal sealed class EtcdAuthService(NodeService node, AuthService auth, PasswordHashing passwords)
+internal sealed class EtcdAuthService(NodeService node, AuthService auth, Authorizer permissions, PasswordHashing passwords)
 {
     private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
@@ -115,7 +115,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);
         if (rules.Find(call.Service.Caller.Account)?.Roles.Contains(request.Role) != true
-            && Authorizer.Check(call.Service with { Permission = RequiredPermission.Auth }, rules) is { } refused)
+            && permissions.Check(call.Service with { Permission = RequiredPermission.Auth }, rules) is { } refused)
         {
             throw EtcdErrors.Of(refused);
         }

@@ -8,9 +8,8 @@ namespace RaftStore.Server.Api.Etcd;
 /// <param name="Cancelled">Cancelled when the client disconnects.</param>
 internal readonly record struct EtcdCall(ServiceCallContext Service, CancellationToken Cancelled)
 {
-    /// <summary>The context for calls to the services. As in etcd, a password change does not end open streams, and calls wait while there is no
-    /// leader.</summary>
-    public ServiceCallContext Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true }, WaitsForLeader = true };
+    /// <summary>The context for calls to the services. As in etcd, calls wait while there is no leader.</summary>
+    public ServiceCallContext Service { get; init; } = Service with { WaitsForLeader = true };
 
     /// <summary>The HTTP request, or null for an internal call. The response to an internal call must not contain a
     /// <see cref="DeferredKeyValueList"/>.</summary>

@@ -1,3 +1,4 @@
+using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Server.Middleware;
@@ -5,8 +6,8 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Performs the same checks as etcd's gRPC interceptors, for learners and for clients that require a leader. The interceptor also ends open streams at
-/// shutdown.</summary>
-internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
+/// shutdown, and when their credential ends.</summary>
+internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, ServerSettings settings)
 {
     /// <summary>Clients set this metadata key to <c>true</c> so that their calls fail while there is no leader.</summary>
     private const string LeaderHeader = "hasleader";
@@ -20,6 +21,7 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
     /// promoted automatically, are exempt from the restrictions on learners.</summary>
     public void Check(HttpContext context, object request)
     {
+        EtcdErrors.ThrowIfAny(ApiRequest.Of(context).Recheck());
         if (request is not (EmptyRequest or RangeRequest { Serializable: true }) && node.Members is { } members && members.IsLearner(node.Id)
             && members.Find(node.Id) is { AutoPromote: false, IsReadReplica: false })
         {
@@ -37,8 +39,18 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
         CheckLeader(context);
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, node.Stopping);
         Task responding = handler(call with { Cancelled = end.Token, MemoryOwner = ResponseMemoryLimiter.OwnerOf(context) });
-        Task first = await Task.WhenAny(responding, WaitForEndAsync(WantsLeader(context), end.Token));
+        Task ending = WaitForEndAsync(WantsLeader(context), end.Token);
+        Caller caller = call.Service.Caller;
+        Task revoked = caller.IsAuthenticated ? permissions.WhenDeniedAsync(caller, static granted => granted.IsAuthenticated, end.Token) : ending;
+        Task first = await Task.WhenAny(responding, ending, revoked);
+        bool hasLostCredential = caller.IsAuthenticated && !end.IsCancellationRequested && (first == revoked || IsUnauthenticated(responding));
         await end.CancelOnContextAsync();
+        if (hasLostCredential)
+        {
+            await responding.SuppressThrowing();
+            throw EtcdErrors.CredentialEnded();
+        }
+
         if (first == responding && !node.Stopping.IsCancellationRequested)
         {
             try
@@ -69,6 +81,9 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
 
     private static bool WantsLeader(HttpContext context) =>
         context.Request.Headers[LeaderHeader] == "true" || context.Request.Headers[GatewayLeaderHeader] == "true";
+
+    private static bool IsUnauthenticated(Task responding) =>
+        responding.Exception?.InnerException is AccessDeniedException { IsAuthenticated: false } or RpcException { StatusCode: StatusCode.Unauthenticated };
 
     /// <summary>Completes when a stream is cancelled, or has been without the leader that it wants.</summary>
     private async Task WaitForEndAsync(bool wantsLeader, CancellationToken cancelled)

@@ -36,6 +36,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
                 await fairness.NextTimeSlice(call.Service.Caller);
             }
 
+            call.Http?.Features.Get<ApiRequest>()?.ListedRange = query.Range;
             return response = await ReadAsync(call, reader.Read(query), store) with { Header = header };
         }
         finally
@@ -62,6 +63,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
             throw EtcdErrors.OfMemory(refused);
         }
 
+        ApiRequest.Of(call.Http!).ListedRange = query.Range;
         List<KeyValue> chunk = [];
         long bytes = 0;
         await foreach (KvItem item in cursor.ItemsAsync(call.NextTimeSlice))
@@ -70,7 +72,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
             {
                 await responses.WriteAsync(new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } }, call.Cancelled);
                 await fairness.NextTimeSlice(call.Service.Caller);
-                chunk = store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isAuthenticated: true);
+                ApiRequest.Of(call.Http!).DemandAccess();
+                chunk = [];
                 bytes = 0;
             }
 

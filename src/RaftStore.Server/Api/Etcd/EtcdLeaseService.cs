@@ -117,7 +117,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     {
         KvView view = await ReadAsync(call, new ReadConstraints(IsStale: node.Status.IsLeaderless));
         using IDisposable? copying = await ReserveAsync(call, (long)view.Table<LeasesView>().LeaseCount * ItemBytes);
-        AccountPermissions permissions = view.Table<AuthView>().PermissionsOf(call.Service.Caller.Account);
+        AccountPermissions permissions = view.Permissions;
         if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.MayBeReadBy(permissions)))
         {
             throw EtcdErrors.Of(Authorizer.Refuse(true));

@@ -126,6 +126,11 @@ internal sealed class EtcdMethodMapper(
             responses.WriteOptions = WithoutFlush;
             await (await memory.HoldAsync(http, response, isJson: false) ? ChunkedGrpcResponse.SendAsync(http, response) : responses.WriteAsync(response));
         }
+        catch (AccessDeniedException denied) when (http.Response.HasStarted)
+        {
+            // The stream is reset. A status would make the client log in and repeat a write that was applied.
+            ApiRequest.Of(http).Problem = Authorizer.Refuse(denied.IsAuthenticated);
+        }
         catch (Exception exception) when (Translate(context, exception) is { } translated)
         {
             throw translated;

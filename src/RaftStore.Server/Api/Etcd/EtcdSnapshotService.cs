@@ -7,7 +7,8 @@ using RaftStore.Services.Backup;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Serves <c>etcdctl snapshot save</c>. Both etcd and RaftStore can restore the file, which <see cref="EtcdSnapshotWriter"/> describes.</summary>
-internal sealed partial class EtcdSnapshotService(NodeService node, BackupService backups, EtcdMaintenanceService maintenance, ILogger<EtcdSnapshotService> log)
+internal sealed partial class EtcdSnapshotService(
+    NodeService node, BackupService backups, Authorizer permissions, EtcdMaintenanceService maintenance, ILogger<EtcdSnapshotService> log)
 {
     /// <summary>The maximum number of bytes in one response. gRPC clients accept 4 MiB by default.</summary>
     private const int BlobBytes = 512 << 10;
@@ -15,7 +16,12 @@ internal sealed partial class EtcdSnapshotService(NodeService node, BackupServic
     /// <summary>Streams a snapshot of this node's state.</summary>
     public async Task SnapshotAsync(EtcdCall call, EmptyRequest request, IServerStreamWriter<SnapshotResponse> responses)
     {
-        if (await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(captured, responses, call.Cancelled)) is { } refused)
+        if (call.Service.Caller.IsAuthenticated)
+        {
+            await permissions.TryCatchUpAsync();
+        }
+
+        if (await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(call, captured, responses)) is { } refused)
         {
             // Keep our own message: etcd's "too many requests" would not tell the operator what to do.
             throw refused.Type == ProblemType.Overloaded ? new RpcException(new Status(StatusCode.ResourceExhausted, refused.Detail)) : EtcdErrors.Of(refused);
@@ -25,7 +31,7 @@ internal sealed partial class EtcdSnapshotService(NodeService node, BackupServic
     [LoggerMessage(1170, LogLevel.Warning, "If etcd is restored from the snapshot of revision {Revision}: {Loss}")]
     private static partial void LogLoss(ILogger logger, long revision, string loss);
 
-    private async Task SendAsync(CapturedState captured, IServerStreamWriter<SnapshotResponse> responses, CancellationToken cancellationToken)
+    private async Task SendAsync(EtcdCall call, CapturedState captured, IServerStreamWriter<SnapshotResponse> responses)
     {
         // etcd's API has no field for a warning.
         foreach (string loss in EtcdAuthBuckets.FindLosses(captured.View.Table<AuthView>()))
@@ -33,7 +39,7 @@ internal sealed partial class EtcdSnapshotService(NodeService node, BackupServic
             LogLoss(log, captured.View.Revision, loss);
         }
 
-        using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, captured.Dropped);
+        using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, captured.Dropped);
         await EtcdSnapshotWriter.WriteAsync(captured, node.Cluster, SendPieceAsync, cutOff.Token);
 
         async Task SendPieceAsync(ReadOnlyMemory<byte> piece)
@@ -41,6 +47,7 @@ internal sealed partial class EtcdSnapshotService(NodeService node, BackupServic
             for (int sent = 0; sent < piece.Length; sent += BlobBytes)
             {
                 ReadOnlyMemory<byte> blob = piece.Slice(sent, Math.Min(BlobBytes, piece.Length - sent));
+                permissions.Demand(call.Service);
                 cutOff.CancelAfter(BackupService.StallTimeout);
                 SnapshotResponse response = new() { Header = node.HeaderAt(captured.View.Revision), Blob = blob, Version = maintenance.ClusterVersion };
                 await responses.WriteAsync(response, cutOff.Token);

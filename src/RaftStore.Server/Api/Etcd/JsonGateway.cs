@@ -41,7 +41,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
 
             FixedLengthBody.Write(context.Response, MediaTypes.Json, Encode(message).Span);
         }
-        catch (AccessDeniedException denied)
+        catch (AccessDeniedException denied) when (!context.Response.HasStarted)
         {
             EtcdErrorFormat.WriteJson(context.Response, EtcdErrors.Of(denied).Status);
         }

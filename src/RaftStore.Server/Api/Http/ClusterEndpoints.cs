@@ -77,7 +77,7 @@ internal sealed class ClusterEndpoints(
         // Only callers with the Metrics permission see the store's exact totals. Changes in the totals would reveal when another user creates a key, and how
         // long its value is.
         bool showsTotals = view is not null
-            && Authorizer.Check(new ServiceCallContext(request.Call.Caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
+            && request.Caller.PermissionsBy(view.Table<AuthView>(), host.Host).Admin.HasFlag(AdminPermissions.Metrics);
         Contracts.NodeStatus body = Describe(status, hash, showsTotals);
         return common.WriteJson(context.Response, view is null ? body : WithStore(body, view, showsTotals), view?.Revision ?? 0);
     }

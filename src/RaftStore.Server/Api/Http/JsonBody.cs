@@ -30,7 +30,7 @@ internal static class JsonBody
         using BodyBuffer buffer = new();
         T body = default!;
         Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer) ?? await request.WaitToParseAsync(buffer.Bytes.Length);
-        problem ??= Parse(buffer.Bytes.Span, out body, limits);
+        problem ??= request.Recheck() ?? Parse(buffer.Bytes.Span, out body, limits);
         return (body, problem);
     }
 

@@ -60,6 +60,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             range = cursor.Rest(range, reverse);
         }
 
+        ApiRequest.Of(context).ListedRange = range;
         long revision = read.Revision;
         bool isStream = MediaTypes.Accepts(context.Request.Headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
@@ -155,19 +156,17 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         {
             await foreach (KvItem item in isHead ? AsyncEnumerable.Empty<KvItem>() : items.ItemsAsync(context.NextTimeSlice))
             {
-                if (!store.MayStillRead(request.Call, items.Query.Range))
-                {
-                    WriteErrorLine(writer, Authorizer.Refuse(isAuthenticated: true));
-                    break;
-                }
-
-                if (!await writer.WriteItemAsync(item, items.Query.KeysOnly, utf8) || !await context.Response.SendAndYieldAsync())
-                {
-                    break;
-                }
-
+                bool isOpen = await writer.WriteItemAsync(item, items.Query.KeysOnly, utf8);
                 writer.Write("\n"u8);
+                if (!isOpen || !await context.Response.SendAndYieldAsync())
+                {
+                    break;
+                }
             }
+        }
+        catch (AccessDeniedException denied)
+        {
+            WriteErrorLine(writer, Authorizer.Refuse(denied.IsAuthenticated));
         }
         catch (RevisionCompactedException lost)
         {

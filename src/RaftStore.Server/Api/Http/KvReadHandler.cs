@@ -181,10 +181,17 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
             return;
         }
 
+        request.Received.ListedRange = KeyRange.Only(request.Key);
+
         // Flush every slice. In a non-chunked response, Kestrel does not send bytes that are written after the last flush.
         for (ReadOnlyMemory<byte> rest = item.Value; !rest.IsEmpty;)
         {
             int length = Math.Min(rest.Length, SliceBytes);
+            if (response.HasStarted)
+            {
+                request.Received.DemandAccess();
+            }
+
             writer.Write(rest.Span[..length]);
             rest = rest[length..];
             if ((await writer.FlushAsync()).IsCompleted)

@@ -5,7 +5,7 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/quotas</c>: lists, sets and deletes the quotas of prefixes.</summary>
-internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonHeaders common)
+internal sealed class QuotaEndpoints(KvService store, Authorizer authorizer, BodyReader bodies, CommonHeaders common)
 {
     /// <summary>The maximum quota, which is also the maximum of the setting <c>quotaBytes</c>. A JavaScript number can represent every allowed quota
     /// exactly.</summary>
@@ -33,9 +33,9 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
             return read.Problem;
         }
 
-        AccountPermissions permissions = read.View!.Table<AuthView>().PermissionsOf(request.Caller.Account);
+        AccountPermissions permissions = authorizer.PermissionsOf(request.Caller);
         bool seesAll = (permissions.Admin & (AdminPermissions.Settings | AdminPermissions.Metrics)) != AdminPermissions.None;
-        IEnumerable<PrefixQuota> visible = read.View.Table<QuotasView>().All
+        IEnumerable<PrefixQuota> visible = read.View!.Table<QuotasView>().All
             .Where(quota => seesAll || permissions.MayRead(KeyRange.Prefix(quota.Prefix)) || permissions.MayWrite(KeyRange.Prefix(quota.Prefix)));
         return common.WriteJson(context.Response, new PrefixQuotaList(read.View.Revision, [.. visible.Select(Describe)]), read.View.Revision);
     }

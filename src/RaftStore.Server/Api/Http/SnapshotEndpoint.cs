@@ -10,7 +10,7 @@ namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/snapshot</c>: sends the store at one revision as a snapshot file. The file is streamed from memory; nothing is stored on this node's
 /// disk.</summary>
-internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, CommonHeaders common)
+internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, Authorizer permissions, CommonHeaders common)
 {
     /// <summary>Clients that read more slowly than this are disconnected, because the store must retain the snapshot's data until it is sent. At this minimum
     /// rate, sending 1 GiB takes 4.5 hours.</summary>
@@ -58,6 +58,8 @@ internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, 
             {
                 return;
             }
+
+            permissions.Demand(ApiRequest.Of(context).Call);
         }
 
         encoder.Complete();

@@ -87,7 +87,7 @@ public sealed class AccessTests
             Assert.Equal((0, 0, null, 0), (result.Version, result.Deleted, result.Previous, result.Parts.Count));
         }
 
-        Assert.Equal(expected == KvStatus.Done, KvCommand.IsAllowed(command.Span, _store.Current.Table<AuthView>().PermissionsOf(account)));
+        Assert.Equal(expected == KvStatus.Done, KvCommand.IsAllowed(command.Span, _store.Current.Table<AuthView>().PermissionsOf(new Credential(account), nowMs: 0)));
     }
 
     [Fact]
@@ -106,7 +106,7 @@ public sealed class AccessTests
         Assert.Equal(KvStatus.Forbidden, As(Both, new KvTransaction([Compare(KeyRange.From("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
         Assert.Equal(KvStatus.Done, As(Both, new KvTransaction([Compare(KeyRange.Prefix("a/"u8.ToArray()))], harmless, new KvOperations()).Encode()).Status);
         Assert.Throws<AccessDeniedException>(() =>
-            _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(Both)).Read(Reading("b/1").ToTransaction()));
+            _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(new Credential(Both), nowMs: 0)).Read(Reading("b/1").ToTransaction()));
     }
 
     [Fact]
@@ -155,7 +155,7 @@ public sealed class AccessTests
     [Fact]
     public void View_Restricted_ShowsOnlyPermittedKeys()
     {
-        KvView view = _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(Reader));
+        KvView view = _store.Current.For(_store.Current.Table<AuthView>().PermissionsOf(new Credential(Reader), nowMs: 0));
 
         Assert.True(view.TryGet("a/1"u8, view.Revision, out _));
         Assert.Single(view.List(KeyRange.Prefix("a/"u8.ToArray()), view.Revision).Items);
@@ -199,8 +199,8 @@ public sealed class AccessTests
         Assert.False(loaded.Current.Table<LoginsView>().TryFind(7, out _));
         Assert.True(loaded.Current.Table<LoginsView>().TryFind(8, out LoginSession login));
         Assert.Equal("both", loaded.Current.Table<AuthView>().Find(login.Account)!.Name);
-        Assert.True(loaded.Current.Table<AuthView>().PermissionsOf(Both).MayWrite("a/1"u8));
-        Assert.False(loaded.Current.Table<AuthView>().PermissionsOf(Both).MayWrite("b/1"u8));
+        Assert.True(loaded.Current.Table<AuthView>().PermissionsOf(new Credential(Both), nowMs: 0).MayWrite("a/1"u8));
+        Assert.False(loaded.Current.Table<AuthView>().PermissionsOf(new Credential(Both), nowMs: 0).MayWrite("b/1"u8));
     }
 
     // Defect: if no single permission covered the lease, each put copied and checked all its keys.

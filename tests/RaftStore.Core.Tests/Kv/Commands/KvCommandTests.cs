@@ -7,6 +7,10 @@ namespace RaftStore.Kv.Tests.Commands;
 
 public sealed class KvCommandTests
 {
+    private const string SenderHex = "0300000000000000" + "0400000000000000" + "0500000000000000";
+
+    private static readonly Credential Sender = new(Account: 3, SecretRevision: 4, ExpiresMs: 5);
+
     private static readonly byte[][] Leases =
     [
         new GrantLeaseCommand(0, 1000).ToBytes(),
@@ -20,7 +24,7 @@ public sealed class KvCommandTests
         new ExpireLeasesCommand(1, CutoffMs: 2).ToBytes(),
         new CheckpointLeasesCommand([(1, 2), (3, -1)]).ToBytes(),
         new IncrementCommand(Bytes.Of("k"), Amount: -2, InitialTtlMs: 1000).ToBytes(),
-        GuardedCommand.Encode(account: 3, DeleteCommand.Encode("k"u8), new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).ToArray(),
+        GuardedCommand.Encode(Sender, DeleteCommand.Encode("k"u8), new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).ToArray(),
         new LeaveLockCommand(Bytes.Of("job/5"), 7, 9).ToBytes(),
     ];
 
@@ -112,9 +116,9 @@ public sealed class KvCommandTests
             Convert.ToHexString(Leases[5]));
         Assert.Equal("0D010000" + "05000000" + "0700000000000000" + "0900000000000000" + "6A6F622F35", Convert.ToHexString(Leases[^1]));
         Assert.Equal("0E010000" + "03000000" + "0700000000000000" + "6A6F62", Convert.ToHexString(Leases[6]));
-        Assert.Equal("0F010100" + "0300000000000000" + "FF", Convert.ToHexString(GuardedCommand.Encode(account: 3, new byte[] { 0xFF }).Span));
-        Assert.Equal("0F010700" + "0300000000000000" + "0100000000000000" + "0300" + "352E32" + "0700000000000000" + "0300" + "6A6F62" + "FF",
-            Convert.ToHexString(GuardedCommand.Encode(account: 3, new byte[] { 0xFF }, new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).Span));
+        Assert.Equal("0F010100" + SenderHex + "FF", Convert.ToHexString(GuardedCommand.Encode(Sender, new byte[] { 0xFF }).Span));
+        Assert.Equal("0F010700" + SenderHex + "0100000000000000" + "0300" + "352E32" + "0700000000000000" + "0300" + "6A6F62" + "FF",
+            Convert.ToHexString(GuardedCommand.Encode(Sender, new byte[] { 0xFF }, new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).Span));
     }
 
     [Fact]
@@ -211,7 +215,8 @@ public sealed class KvCommandTests
             12 => Read<AcquireLockCommand>(sample).ToBytes(),
             13 => Read<LeaveLockCommand>(sample).ToBytes(),
             14 => Read<ReleaseLockCommand>(sample).ToBytes(),
-            15 => GuardedCommand.Encode(Read<GuardedCommand>(sample).Account, Read<GuardedCommand>(sample).Inner.ToArray(), Read<GuardedCommand>(sample).Guard)
+            15 => GuardedCommand.Encode(
+                Read<GuardedCommand>(sample).Credential, Read<GuardedCommand>(sample).Inner.ToArray(), Read<GuardedCommand>(sample).Guard)
                 .ToArray(),
             17 => sample,
             18 => Read<LoginCommand>(sample).ToBytes(),

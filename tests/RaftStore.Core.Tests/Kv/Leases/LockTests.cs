@@ -388,7 +388,7 @@ public sealed class LockTests
         ReadOnlyMemory<byte> fenced = Guards.Fenced("job", 1, put);
 
         Assert.Null(KvCommand.CheckRequest(Guards.Once("x", fenced.Span).Span));
-        Assert.NotNull(KvCommand.CheckRequest(GuardedCommand.Encode(account: 3, fenced).Span));
+        Assert.NotNull(KvCommand.CheckRequest(GuardedCommand.Encode(new(Account: 3), fenced).Span));
         Assert.NotNull(KvCommand.CheckRequest(Guards.Once("x", new ExpireLeasesCommand(1).Encode().Span).Span));
         Assert.NotNull(KvCommand.CheckRequest(Guards.Once("x", []).Span));
     }

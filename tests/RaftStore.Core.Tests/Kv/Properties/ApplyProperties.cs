@@ -87,7 +87,7 @@ public sealed class ApplyProperties
                     KvResult result = step.ApplyTo(store);
                     if (CommandRegistry.Find(step.Command) is { IsRequest: true })
                     {
-                        AssertPermitted(before.Table<AuthView>().PermissionsOf(SenderOf(step.Command)), before, store.Current, result);
+                        AssertPermitted(before.Table<AuthView>().PermissionsOf(new Credential(SenderOf(step.Command)), nowMs: 0), before, store.Current, result);
                     }
                 }
             },
@@ -153,7 +153,7 @@ public sealed class ApplyProperties
         Assert.All(result.Parts, part => AssertReadable(permissions, part));
     }
 
-    private static long SenderOf(byte[] command) => CommandLayout.TryRead(command, out GuardedCommand acting) ? acting.Account : 0;
+    private static long SenderOf(byte[] command) => CommandLayout.TryRead(command, out GuardedCommand acting) ? acting.Credential.Account : 0;
 
     private static byte[] KindsIn(ReadOnlySpan<byte> command) => command switch
     {

@@ -42,10 +42,10 @@ internal static class FrameSamples
         yield return new AppendEntries(From, To, Term, new EntryId(5, 6), [Batch(6, 6, "a", "bc"), Batch(8, 7, "")], 4);
         yield return new AppendEntriesResponse(From, To, Term, true, 5, 8, EntryId.Zero);
         yield return new AppendEntriesResponse(From, To, Term, false, 9, 0, new EntryId(3, 2));
-        yield return new Heartbeat(From, To, Term, 4, 11, -1, 0, 12) { IsCommitStalled = true };
+        yield return new Heartbeat(From, To, Term, 4, 11, -1, 0, 12) { IsCommitStalled = true, LeaderTimeMs = 13 };
         yield return new HeartbeatResponse(From, To, Term, 11, 99, 3);
         yield return new ReadIndexRequest(From, To, Term, new ReadId(77));
-        yield return new ReadIndexResponse(From, To, Term, new ReadId(77), -1);
+        yield return new ReadIndexResponse(From, To, Term, new ReadId(77), -1) { LeaderTimeMs = 13 };
         yield return new InstallSnapshotResponse(From, To, Term, new EntryId(5, 6), 4096) { IsChecking = true };
         yield return new ClusterStatusRequest(From, To, Term, 42);
         yield return new ClusterStatusResponse(From, To, Term, 42, View: null);

@@ -1,0 +1,14 @@
+namespace RaftStore.Kv.Auth;
+
+/// <summary>What a caller has proved, and for how long that counts. The default is an anonymous caller.</summary>
+/// <param name="Account">The account's number; see <see cref="AuthAccount"/>.</param>
+/// <param name="SecretRevision">The revision of the password or token that the caller presented, or <see cref="NoSecret"/>.</param>
+/// <param name="ExpiresMs">When the login or token ends, in milliseconds since 1970 on the leader's clock; 0 for never.</param>
+public readonly record struct Credential(long Account, long SecretRevision = Credential.NoSecret, long ExpiresMs = 0)
+{
+    /// <summary>The <see cref="SecretRevision"/> of a caller with a certificate, which a new password does not revoke.</summary>
+    public const long NoSecret = -1;
+
+    /// <summary>The credential of the cluster's own work.</summary>
+    public static Credential Cluster => new(AuthAccount.ClusterNumber);
+}
