@@ -132,6 +132,9 @@ public sealed class AuthView : TableView
     /// <summary>True if there is a record with the same kind and name.</summary>
     public bool Has(AuthRecord record) => Content.ContainsKey(record.Id);
 
+    /// <summary>The record with the same kind and name, or null.</summary>
+    public AuthRecord? FindSameAs(AuthRecord record) => Content.GetValueOrDefault(record.Id);
+
     /// <summary>The role with that name, or null.</summary>
     public AuthRole? FindRole(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Role, name)) as AuthRole;
 

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using RaftStore.Kv;
 using RaftStore.Server.Connections;
+using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Middleware;
 
@@ -35,6 +36,7 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders
         catch (Exception exception) when (exception is ConnectionResetException or OperationCanceledException or SocketException)
         {
             // The client has disconnected.
+            request.Audit?.End(AuditEntry.Cancelled);
             context.Abort();
         }
         catch (Exception exception)
@@ -46,7 +48,7 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders
         {
             if (request.Problem is { } problem)
             {
-                WriteError(context, request.Policy.ErrorFormat, problem);
+                WriteError(context, request, problem);
             }
         }
         finally
@@ -70,16 +72,17 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders
     };
 
     /// <summary>Writes the error, or aborts a response that has already begun.</summary>
-    private void WriteError(HttpContext context, IErrorFormat? format, Problem problem)
+    private void WriteError(HttpContext context, ApiRequest request, Problem problem)
     {
         HttpResponse response = context.Response;
         if (response.HasStarted || response.BodyWriter is { CanGetUnflushedBytes: true, UnflushedBytes: > 0 })
         {
+            request.Audit?.End(request.Audit.WriteOutcome ?? problem.Type.Name);
             context.Abort();
             return;
         }
 
-        if (format?.TryWrite(context, problem) == true)
+        if (request.Policy.ErrorFormat?.TryWrite(context, problem) == true)
         {
             return;
         }

@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Services.Audit;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -68,7 +69,8 @@ internal sealed class AuthService(
                 return null;
             }
 
-            call.Audit?.NoteAbout(string.Join(", ", decision.Change.Puts.Concat(decision.Change.Removals).Select(record => record.Name)));
+            call.Audit?.NoteAbout(string.Join(", ", decision.Change.Removals.Concat(decision.Change.Puts).Select(record => record.Name)));
+            call.Audit?.Grants = new AuditedGrants(rules, decision.Change);
             ChangeOutcome outcome = await store.WriteAsync(call, decision.Change);
             if (outcome.Problem?.Type != ProblemType.ConditionFailed)
             {

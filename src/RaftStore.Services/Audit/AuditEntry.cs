@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Audit;
 
@@ -9,6 +10,11 @@ namespace RaftStore.Services.Audit;
 /// <param name="from">Where the request came from.</param>
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
+    /// <summary>The outcome of a request whose client left before the response.</summary>
+    public const string Cancelled = "cancelled";
+
+    private const string Ok = "ok";
+
     /// <summary>The maximum number of keys or ranges per line. If a request needs more lines, every line except the last has the outcome
     /// <c>continued</c>.</summary>
     private const int MaxKeys = HardLimits.MaxPlainOperations;
@@ -16,9 +22,15 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
     private const int MaxTextLength = 200;
 
+    /// <summary>A lease with more keys is logged with their common prefix, because a short request must not cause a long line.</summary>
+    private const int MaxLeaseKeys = 16;
+
+    /// <summary>How many different renewals a stream remembers. Most clients have one lease.</summary>
+    private const int MaxRenewals = 64;
+
     private readonly List<AuditedKeys> _keys = [];
+    private HashSet<(long Lease, string Outcome)>? _renewals;
     private string? _about;
-    private long _revision;
     private bool _isWritten;
 
     /// <summary>True if the caller used a machine token. The caller's name alone is ambiguous, because a token and a user may have the same name.</summary>
@@ -31,29 +43,89 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>Whether a transaction's comparisons held; null for other requests.</summary>
     public bool? Succeeded { get; set; }
 
-    /// <summary>Wraps the caller's permissions, so that every key that is checked is also recorded in this audit entry.</summary>
-    /// <param name="revision">The store revision that the request reads; 0 for none.</param>
-    public AccountPermissions Telling(AccountPermissions granted, long revision)
-    {
-        NoteRevision(revision);
-        return granted.WithObserver(Note);
-    }
+    /// <summary>The revision that the request has read or written; 0 for none.</summary>
+    public long Revision { get; set; }
+
+    /// <summary>The earlier revision of a diff or of a list of changes; 0 for none.</summary>
+    public long Since { get; set; }
+
+    /// <summary>The lease that the request concerns; 0 for none.</summary>
+    public long Lease { get; set; }
+
+    /// <summary>What a change of users, roles or tokens grants and revokes; null for other requests.</summary>
+    public AuditedGrants? Grants { get; set; }
+
+    /// <summary>The outcome of the request's last write, which stands even if the client never gets the response; null if there is none.</summary>
+    public string? WriteOutcome { get; set; }
+
+    /// <summary>The outcome of a request that has ended with this error, or with none.</summary>
+    public static string OutcomeOf(Problem? problem) => problem?.Type.Name ?? Ok;
 
     /// <summary>Records which users, roles or tokens a request affects, or the limits that it sets.</summary>
     public void NoteAbout(string? names) => _about = names is null ? null : Cut(names);
 
-    /// <summary>Records the revision that a request has written or read.</summary>
-    public void NoteRevision(long revision) => _revision = Math.Max(_revision, revision);
+    /// <summary>Records the result of a write.</summary>
+    public void NoteWrite(in KvResult result, Problem? problem)
+    {
+        Revision = result.Revision;
+        WriteOutcome = OutcomeOf(problem);
+        if (result.Lease is { } lease)
+        {
+            Lease = lease.Id;
+        }
+    }
+
+    /// <summary>Records a lease that the request has ended, and the keys that were deleted with it.</summary>
+    public void NoteEnded(KvLease lease)
+    {
+        Lease = lease.Id;
+        if (lease.Keys.Count > MaxLeaseKeys)
+        {
+            byte[] first = lease.Keys.First();
+            int commonBytes = first.AsSpan().CommonPrefixLength(lease.Keys.Last());
+            Note(KeyRange.Prefix(first.AsMemory(0, commonBytes)), KeyAccess.Write);
+            return;
+        }
+
+        foreach (byte[] key in lease.Keys)
+        {
+            Note(KeyRange.Only(key), KeyAccess.Write);
+        }
+    }
+
+    /// <summary>Records that a part of a transaction has read keys at a revision of its own.</summary>
+    public void NotePastRead(KeyRange keys, long revision) => Add(new AuditedKeys(keys, IsWrite: false, revision));
+
+    /// <summary>Writes the line of a renewal on a stream, unless the stream has had the same one. Only this method is thread-safe.</summary>
+    /// <remarks>The rate limit does not count a stream's messages, so a line for each would let one stream flood the log.</remarks>
+    public void WriteRenewal(long lease, Problem? problem)
+    {
+        string outcome = OutcomeOf(problem);
+        lock (_keys)
+        {
+            _renewals ??= [];
+            if (_renewals.Contains((lease, outcome)))
+            {
+                return;
+            }
+
+            bool isFull = _renewals.Count == MaxRenewals;
+            if (!isFull)
+            {
+                _renewals.Add((lease, outcome));
+            }
+
+            Lease = lease;
+            Write(outcome, mayBeFlood: isFull);
+        }
+    }
 
     /// <summary>Writes a line to the audit log. A stream of watches gets one audit line for each watch.</summary>
     /// <param name="outcome">The request's outcome: <c>ok</c>, or the name of the error.</param>
     public void Write(string outcome)
     {
-        _isWritten = true;
-        bool isLogin = outcome == "ok" && _about is not null;
-        AuditLine line = new(DateTimeOffset.UtcNow, who, from, Cut(action), _about, [.. _keys], outcome, _revision, IsOfToken, Succeeded);
-        log.Write(line, mayBeFlood: MayBeFlood && !isLogin);
-        _keys.Clear();
+        bool isLogin = outcome == Ok && _about is not null;
+        Write(outcome, mayBeFlood: MayBeFlood && !isLogin);
     }
 
     /// <summary>Writes the line at the end of the request, unless the line is already written.</summary>
@@ -61,7 +133,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     {
         if (!_isWritten)
         {
-            Write(outcome);
+            Write(outcome == Cancelled ? WriteOutcome ?? Cancelled : outcome);
         }
     }
 
@@ -79,18 +151,37 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
             return;
         }
 
+        Add(new AuditedKeys(keys, isWrite));
+    }
+
+    private void Add(AuditedKeys keys)
+    {
         if (_keys.Count == MaxKeys)
         {
             Write("continued");
             _isWritten = false;
         }
 
-        _keys.Add(new AuditedKeys(keys, isWrite));
+        _keys.Add(keys);
+    }
+
+    private void Write(string outcome, bool mayBeFlood)
+    {
+        _isWritten = true;
+        AuditLine line = new(DateTimeOffset.UtcNow, who, from, Cut(action), _about, [.. _keys], outcome, Revision, IsOfToken, Succeeded)
+        {
+            Since = Since,
+            Lease = Lease,
+            Grants = Grants,
+        };
+        log.Write(line, mayBeFlood);
+        _keys.Clear();
     }
 }
 
 /// <summary>A key or range in a line of the audit log.</summary>
-internal readonly record struct AuditedKeys(KeyRange Keys, bool IsWrite);
+/// <param name="Revision">The revision at which they were read; 0 for that of the line.</param>
+internal readonly record struct AuditedKeys(KeyRange Keys, bool IsWrite, long Revision = 0);
 
 /// <summary>A line of the audit log.</summary>
 /// <param name="Skipped">How many lines were discarded by throttling before this line.</param>
@@ -98,6 +189,15 @@ internal sealed record AuditLine(
     DateTimeOffset Time, string? Who, string? From, string Action, string? About, IReadOnlyList<AuditedKeys> Keys, string Outcome, long Revision,
     bool IsOfToken = false, bool? Succeeded = null, long Skipped = 0)
 {
+    /// <inheritdoc cref="AuditEntry.Since"/>
+    public long Since { get; init; }
+
+    /// <inheritdoc cref="AuditEntry.Lease"/>
+    public long Lease { get; init; }
+
+    /// <inheritdoc cref="AuditEntry.Grants"/>
+    public AuditedGrants? Grants { get; init; }
+
     /// <summary>The approximate memory size of the line, in bytes.</summary>
-    public long Bytes => 1024 + Keys.Sum(one => 64L + one.Keys.Start.Length + (one.Keys.End?.Length ?? 0));
+    public long Bytes => 1024 + (Grants?.Bytes ?? 0) + Keys.Sum(one => 64L + one.Keys.Start.Length + (one.Keys.End?.Length ?? 0));
 }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Threading.Channels;
@@ -28,9 +29,9 @@ internal sealed class AuditLog : IAsyncDisposable
     private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(new UnboundedChannelOptions { SingleReader = true });
 
     /// <summary>Throttles lines that may be part of a flood, so that an attacker would need days to push older lines out of a default-sized audit log. Failed
-    /// logins have a separate limit, so a flood of other requests cannot hide them.</summary>
-    private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<AuditLine, bool>(line =>
-        RateLimitPartition.GetTokenBucketLimiter(line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name,
+    /// logins and renewals have separate limits, so a flood of other requests cannot hide them.</summary>
+    private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<AuditLine, (bool, bool)>(line =>
+        RateLimitPartition.GetTokenBucketLimiter((line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name, line.Lease != 0),
             _ => new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) }));
 
     private readonly Task _writing;
@@ -201,6 +202,14 @@ internal sealed class AuditLog : IAsyncDisposable
         }
     }
 
+    private static void FormatNumber(Utf8JsonWriter json, ReadOnlySpan<byte> name, long value)
+    {
+        if (value > 0)
+        {
+            json.WriteNumber(name, value);
+        }
+    }
+
     private static void FormatKeys(Utf8JsonWriter json, IReadOnlyList<AuditedKeys> all)
     {
         if (all is [var only])
@@ -224,6 +233,7 @@ internal sealed class AuditLog : IAsyncDisposable
         {
             KeyRangeJsonWriter.Write(json, one.Keys);
             FormatFlag(json, "write"u8, one.IsWrite ? true : null);
+            FormatNumber(json, "at"u8, one.Revision);
         }
     }
 
@@ -243,19 +253,19 @@ internal sealed class AuditLog : IAsyncDisposable
                 json.WriteString("about"u8, line.About);
             }
 
+            line.Grants?.WriteTo(json);
+            if (line.Lease != 0)
+            {
+                // A string, as in the API: the id may have more digits than a JavaScript number.
+                json.WriteString("lease"u8, line.Lease.ToString(CultureInfo.InvariantCulture));
+            }
+
             FormatKeys(json, line.Keys);
             json.WriteString("outcome"u8, line.Outcome);
             FormatFlag(json, "succeeded"u8, line.Succeeded);
-            if (line.Revision > 0)
-            {
-                json.WriteNumber("revision"u8, line.Revision);
-            }
-
-            if (line.Skipped > 0)
-            {
-                json.WriteNumber("skipped"u8, line.Skipped);
-            }
-
+            FormatNumber(json, "since"u8, line.Since);
+            FormatNumber(json, "revision"u8, line.Revision);
+            FormatNumber(json, "skipped"u8, line.Skipped);
             json.WriteEndObject();
         }
 

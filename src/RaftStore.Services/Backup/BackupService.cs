@@ -71,6 +71,7 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
             return new Problem(ProblemType.NotCaughtUp, "This node has no data yet. Try again.");
         }
 
+        call.Audit?.Revision = captured.View.Revision;
         await send(captured);
         return null;
     }

@@ -540,7 +540,7 @@ internal sealed class WatchSession : IAsyncDisposable
     {
         while (true)
         {
-            ReadOutcome read = await _store.ReadAsync(_call.Service, new ReadConstraints(IsStale: IsLeaderless));
+            ReadOutcome read = await _store.ReadAsync(_call.Service with { Audit = null }, new ReadConstraints(IsStale: IsLeaderless));
             if (read.View is { } view)
             {
                 return view.Revision;

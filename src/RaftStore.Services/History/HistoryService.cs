@@ -43,6 +43,8 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             return (null, problem);
         }
 
+        call.Audit?.Since = since;
+        call.Audit?.Revision = until;
         ChangeLogPage page = new(read.Reader!, query.Range, since, until, query.MaxRevisions, query.MaxChanges) { MinDeletes = query.MinDeletes };
         await RunAsync(call, page.Step);
         return (new ChangeLogResponse(since, [.. page.Revisions.Select(revision => Describe(revision, view))], page.Next), null);
@@ -63,6 +65,8 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
                 "The cursor belongs to another diff. Keep the range, pass the first page's revisions as 'from' and 'to', or start again without it."));
         }
 
+        call.Audit?.Since = from;
+        call.Audit?.Revision = to;
         DiffPage page = new(read.Reader!, query.Range, (from, to), query.MaxKeys, query.KeysOnly, query.Cursor);
         await RunAsync(call, page.Step);
         return (page, from, to, null);
@@ -152,6 +156,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             return (null, problem);
         }
 
+        call.Audit?.Since = revision;
         RevertPreview preview = new(read.Reader!, prefix, revision);
         int maxCost = read.View!.Limits.MaxRequestCost;
         await RunAsync(call, () => preview.Step() && preview.Cost <= maxCost);

@@ -203,6 +203,7 @@ internal sealed class KvService(
     /// <summary>Changes the cluster's settings and reads them back.</summary>
     public async ValueTask<ReadOutcome> ChangeSettingsAsync(ServiceCallContext call, IReadOnlyList<KvSettingChange> changes)
     {
+        call.Audit?.NoteAbout(string.Join(", ", changes.Select(change => $"{change.Setting.Name}={change.Value}")));
         if ((await WriteAsync(call, new SettingsCommand(changes))).Problem is { } refused)
         {
             return ReadOutcome.Refused(refused);
@@ -365,9 +366,9 @@ internal sealed class KvService(
 
     private static ChangeOutcome OutcomeOf(in ServiceCallContext call, in WriteOutcome written)
     {
-        call.Audit?.NoteRevision(written.Result.Revision);
         bool hasLoginEnded = written.Result.Status == KvStatus.Unauthenticated && call.Caller.IsAuthenticated;
         Problem? problem = hasLoginEnded ? Authorizer.LoginEnded() : OutcomeMapper.OfWrite(written);
+        call.Audit?.NoteWrite(written.Result, problem);
         return new ChangeOutcome(written.Result, problem);
     }
 
@@ -426,12 +427,13 @@ internal sealed class KvService(
             }
 
             problem = permissions.Check(call, rules) ?? problem;
-            view = view.For(call.Audit?.Telling(granted, view.Revision) ?? granted);
+            view = view.For(call.Audit is { } audit ? granted.WithObserver(audit.Note) : granted);
             reader?.Restrict(view);
         }
 
         long revision = constraints.Revision ?? view?.Revision ?? 0;
         problem ??= constraints.At is { } at ? MomentResolver.Resolve(reader!, at, host.Time.GetUtcNow(), constraints.IsStale, out revision) : null;
+        call.Audit?.Revision = revision;
         if (problem is not null)
         {
             reader?.Dispose();

@@ -6,7 +6,7 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Leases;
 
-/// <summary>Renews leases for every API, and reports their remaining time. Grants and revocations are ordinary writes of the <see cref="KvService"/>.
+/// <summary>Renews and revokes leases for every API, and reports their remaining time. Grants are ordinary writes of the <see cref="KvService"/>.
 /// Thread-safe.</summary>
 /// <remarks>Most renewals stay in the leader's memory (ADR 42). Whatever cannot be confirmed that way at once goes through the log, which also finds the reason
 /// for a refusal.</remarks>
@@ -44,6 +44,8 @@ internal sealed class LeaseService
     /// <summary>Restarts a lease's time to live. It takes at most one try in memory and one through the log.</summary>
     public async ValueTask<ChangeOutcome> RenewAsync(ServiceCallContext call, long id)
     {
+        call.Audit?.Lease = id;
+
         // The permission is checked here and not by the state machine, so that one batch can renew the leases of many callers.
         Problem? refused = await AuthorizeAsync(call, id);
 
@@ -68,6 +70,34 @@ internal sealed class LeaseService
         }
 
         return await _logged.AddAsync(id, call.Caller.Connection);
+    }
+
+    /// <summary>Ends a lease, and deletes its keys.</summary>
+    public ValueTask<ChangeOutcome> RevokeAsync(ServiceCallContext call, long id)
+    {
+        call.Audit?.Lease = id;
+        return EndAsync(call, new RevokeLeaseCommand(id), _ => id);
+    }
+
+    /// <summary>Proposes a command that may end a lease. The command does not name the lease's keys, so they are looked up for the audit log.</summary>
+    /// <param name="leaseIn">Returns the lease that the command would end in a state; 0 for none.</param>
+    public async ValueTask<ChangeOutcome> EndAsync<TCommand>(ServiceCallContext call, TCommand command, Func<KvView, long> leaseIn)
+        where TCommand : IKvCommand
+    {
+        if (call.Audit is not { } audit)
+        {
+            return await _store.WriteAsync(call, command);
+        }
+
+        await _permissions.TryCatchUpAsync();
+        KvLease? lease = View is { } view ? view.Table<LeasesView>().Find(leaseIn(view)) : null;
+        ChangeOutcome outcome = await _store.WriteAsync(call, command);
+        if (lease is not null && outcome.Problem is null or { Type.LeavesOutcomeUnknown: true })
+        {
+            audit.NoteEnded(lease);
+        }
+
+        return outcome;
     }
 
     /// <summary>How long a lease of a view lives without another renewal, in milliseconds.</summary>

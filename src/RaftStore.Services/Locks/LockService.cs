@@ -39,6 +39,7 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         KvResult result = joined.Result;
         long revision = result.Parts is [var repeated] ? repeated.Revision : result.Revision;
         LockTicket ticket = new(AcquireLockCommand.ClaimOf(result), AcquireLockCommand.RequestOf(result), revision);
+        call.Audit?.Lease = ticket.Claim.Lease;
         return new LockOutcome(ticket, AcquireLockCommand.IsHolder(result));
     }
 
@@ -47,6 +48,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     public async ValueTask<LockOutcome> WaitForTurnAsync(ServiceCallContext call, byte[] name, long lease, long waitMs, CancellationToken caller)
     {
         long endMs = host.Clock.NowMs + waitMs;
+        call.Audit?.Lease = lease;
+        call.Audit?.Note(LockClaim.RangeOf(name), KeyAccess.Write);
         ReadOutcome read = await store.ReadAsync(call, default);
         if ((read.Problem ?? Authorize(call, name)) is { } refused)
         {
@@ -108,7 +111,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     /// <returns>Null on success; otherwise the error.</returns>
     public async ValueTask<Problem?> ReleaseAsync(ServiceCallContext call, byte[] name, long token)
     {
-        ChangeOutcome released = await store.WriteAsync(call, new ReleaseLockCommand(name, token));
+        ChangeOutcome released = await leases.EndAsync(
+            call, new ReleaseLockCommand(name, token), view => view.Locks.Holder(name) is { Owner: not null } holder ? holder.Lease : 0);
         if (released.Problem?.Type != ProblemType.FenceFailed)
         {
             return released.Problem;
@@ -153,6 +157,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             return waited;
         }
 
+        // The write that joined the queue is undone now.
+        call.Audit?.WriteOutcome = null;
         ServiceCallContext cleanup = call with { Audit = null };
         bool revokes = request.Lease == 0;
         if (!await TryLeaveAsync(cleanup, ticket, revokes))
@@ -204,7 +210,7 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         return refused is null ? new LockOutcome(ticket, IsHolder: false) : LockOutcome.Refused(refused);
     }
 
-    /// <summary>Like <see cref="LockWaiters.WaitAsync"/>, but also wakes a caller who may no longer hold the lock, so that its claim leaves the queue.</summary>
+    /// <summary>Like <see cref="LockWaiters.WaitAsync"/>, but also wakes a caller who may no longer hold the lock, so that it leaves the queue.</summary>
     private async Task<bool> WaitForChangeAsync(Caller caller, LockTicket ticket, long waitMs, CancellationToken cancellationToken)
     {
         if (!caller.IsAuthenticated)

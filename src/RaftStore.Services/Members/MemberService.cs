@@ -239,6 +239,7 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
             ? null
             : new Problem(ProblemType.Timeout, "The change is done, but this node could not read the members back in time. Ask for them again.");
         Configuration after = Replica.Status.AppliedConfiguration;
+        call.Audit?.NoteAbout((after.Find(outcome.Member) ?? before.Find(outcome.Member))?.Name);
         return new MemberChangeOutcome(outcome, after, unread, ZoneFailureTolerance.WarningFor(before, after));
     }
 }

@@ -1,5 +1,6 @@
 using RaftStore.Cluster.Limits;
 using RaftStore.Node.Watches;
+using RaftStore.Services.Audit;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Fairness;
@@ -37,6 +38,14 @@ internal sealed partial class WatchService(
     /// <param name="owner">The owner of the call's watches; null if this is the only one. An owner calls <see cref="TryCatchUpAsync"/> itself.</param>
     public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCallContext call, WatchQuery query, long? after, WatchOwner? owner = null)
     {
+        (WatchStream? stream, Problem? problem) = await OpenAsync(call, query, after, owner);
+        call.Audit?.Write(AuditEntry.OutcomeOf(problem));
+        return (stream, problem);
+    }
+
+    private async ValueTask<(WatchStream? Stream, Problem? Problem)> OpenAsync(ServiceCallContext call, WatchQuery query, long? after, WatchOwner? owner)
+    {
+        call.Audit?.Note(query.Keys, KeyAccess.Read);
         if (after is not null && owner is null && call.Caller.IsAuthenticated)
         {
             await TryCatchUpAsync();
@@ -54,7 +63,7 @@ internal sealed partial class WatchService(
             throw new AccessDeniedException(view.Permissions.IsAuthenticated);
         }
 
-        call.Audit?.Write("ok");
+        call.Audit?.Revision = after ?? view.Revision;
         long first = view.WatchableRevision;
         if (after < first - 1)
         {

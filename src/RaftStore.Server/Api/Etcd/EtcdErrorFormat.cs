@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.WebUtilities;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -137,7 +138,16 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         _ => StatusCodes.Status500InternalServerError,
     };
 
-    private static string OutcomeOf(Status status) => status.StatusCode == StatusCode.PermissionDenied ? ProblemType.Forbidden.Name
-        : status.StatusCode == StatusCode.Unauthenticated || status.Detail == EtcdErrors.WrongPassword().Status.Detail ? ProblemType.Unauthenticated.Name
-        : status.Detail;
+    private static string OutcomeOf(Status status) => status switch
+    {
+        { StatusCode: StatusCode.PermissionDenied } => ProblemType.Forbidden.Name,
+        { StatusCode: StatusCode.Unauthenticated } => ProblemType.Unauthenticated.Name,
+        { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } => AuditEntry.Cancelled,
+
+        // The gRPC library's text. EtcdMethodMapper passes it no other exception than that of a client who has left.
+        { StatusCode: StatusCode.Unknown, Detail: "Exception was thrown by handler." } => AuditEntry.Cancelled,
+        _ when status.Detail == EtcdErrors.WrongPassword().Status.Detail => ProblemType.Unauthenticated.Name,
+        _ when status.Detail == EtcdErrors.CredentialEnded().Status.Detail => ProblemType.Unauthenticated.Name,
+        _ => status.Detail,
+    };
 }

@@ -90,6 +90,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     public async Task<PutResponse> PutAsync(EtcdCall call, PutRequest request)
     {
         LeaseBinding lease = CheckPut(request);
+        call.Service.Audit?.Lease = request.Lease;
         ChangeOutcome outcome = await store.WriteAsync(
             call.Service, ToCommand(request, lease), request.PrevKv ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop);
         EtcdErrors.ThrowIfAny(outcome.Problem);
@@ -122,6 +123,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     public async Task<CompactionResponse> CompactAsync(EtcdCall call, CompactionRequest request)
     {
         long revision = request.Revision >= 0 ? request.Revision : throw EtcdErrors.Compacted();
+        call.Service.Audit?.NoteAbout($"compact to {revision}");
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new CompactCommand(revision));
         EtcdErrors.ThrowIfAny(outcome.Problem);
         return new CompactionResponse { Header = node.HeaderAt(outcome.Result.Revision) };

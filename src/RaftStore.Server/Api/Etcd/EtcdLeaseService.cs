@@ -31,6 +31,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             throw EtcdErrors.LeaseTtlTooLarge();
         }
 
+        call.Service.Audit?.Lease = request.Id;
         long ttl = Math.Max(request.Ttl, MinTtl);
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new GrantLeaseCommand(request.Id, ttl * 1000));
         EtcdErrors.ThrowIfAny(outcome.Problem);
@@ -40,7 +41,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     /// <summary>Revokes a lease and deletes its keys.</summary>
     public async Task<LeaseRevokeResponse> RevokeAsync(EtcdCall call, LeaseRevokeRequest request)
     {
-        ChangeOutcome outcome = await store.WriteAsync(call.Service, new RevokeLeaseCommand(request.Id));
+        ChangeOutcome outcome = await leases.RevokeAsync(call.Service, request.Id);
         EtcdErrors.ThrowIfAny(outcome.Problem);
         return new LeaseRevokeResponse { Header = node.HeaderAt(outcome.Result.Revision) };
     }
@@ -89,6 +90,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     /// <summary>Reports a lease's remaining time.</summary>
     public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(EtcdCall call, LeaseTimeToLiveRequest request)
     {
+        call.Service.Audit?.Lease = request.Id;
         KvView view = await ReadAsync(call);
         if (view.Table<LeasesView>().Find(request.Id) is not { } lease)
         {
@@ -135,7 +137,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     {
         // Create the response header before renewing the lease, so that the lease is guaranteed to have existed at the header's revision.
         ResponseHeader header = node.Header();
-        ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
+        ChangeOutcome outcome = await RenewAsync(call, id);
         long renewedMs = previous.IsCompleted ? long.MaxValue : node.Host.Clock.NowMs;
         await previous;
 
@@ -143,7 +145,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         long lateMs = node.Host.Clock.NowMs - renewedMs is > MaxLateMs and long waitedMs ? waitedMs : 0;
         if (outcome.Result.Lease?.TtlMs - lateMs < KvLease.MinTtlMs)
         {
-            outcome = await leases.RenewAsync(call.Service, id);
+            outcome = await RenewAsync(call, id);
             lateMs = 0;
         }
 
@@ -170,6 +172,14 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
         await http.NextTimeSlice();
         return http.Features.Get<MemoryLimiter.Permit>();
+    }
+
+    private async ValueTask<ChangeOutcome> RenewAsync(EtcdCall call, long id)
+    {
+        // The renewals of a stream overlap, so they cannot share the fields of its audit entry.
+        ChangeOutcome outcome = await leases.RenewAsync(call.Service with { Audit = null }, id);
+        call.Service.Audit?.WriteRenewal(id, outcome.Problem);
+        return outcome;
     }
 
     private async Task<KvView> ReadAsync(EtcdCall call, ReadConstraints constraints = default)

@@ -118,6 +118,11 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         List<ResponseOp> responses = new(requests.Count);
         for (int i = 0; i < requests.Count; i++)
         {
+            if (requests[i].RequestRange is { Revision: > 0 } past)
+            {
+                call.Service.Audit?.NotePastRead(EtcdMessages.ToRange(past.Key, past.RangeEnd), past.Revision);
+            }
+
             // Operations that precede the transaction's first write report the revision from before the transaction.
             KvResult part = result.Parts[i];
             header = header.Revision == part.Revision ? header : new ResponseHeader { Revision = part.Revision };

@@ -21,6 +21,7 @@ internal sealed class CompactEndpoint(KvService store, BodyReader bodies, Common
             return invalid ?? JsonBody.Invalid("'revision' must not be negative.");
         }
 
+        request.Audit?.NoteAbout($"compact to {body.Revision}");
         ChangeOutcome outcome = await store.WriteAsync(request.Call, new CompactCommand(body.Revision));
         return outcome.Problem ?? common.WriteJson(context.Response, new CompactResponse(outcome.Result.Revision, body.Revision), outcome.Result.Revision);
     }

@@ -110,8 +110,9 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         writer.Write(",\"items\":"u8);
     }
 
-    private static void WriteErrorLine(PipeWriter writer, Problem problem)
+    private static void WriteErrorLine(PipeWriter writer, KvRequest request, Problem problem)
     {
+        request.Received.Audit?.Write(problem.Type.Name);
         writer.Write("{\"error\":"u8);
         writer.Write(ProblemWriter.Format(problem, leader: null, isWrite: false));
         writer.Write("}\n"u8);
@@ -166,11 +167,11 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         }
         catch (AccessDeniedException denied)
         {
-            WriteErrorLine(writer, Authorizer.Refuse(denied.IsAuthenticated));
+            WriteErrorLine(writer, request, Authorizer.Refuse(denied.IsAuthenticated));
         }
         catch (RevisionCompactedException lost)
         {
-            WriteErrorLine(writer, OutcomeMapper.Of(lost));
+            WriteErrorLine(writer, request, OutcomeMapper.Of(lost));
         }
 
         return null;

@@ -27,6 +27,7 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
                 $"The store does not record the Content-Encoding {coding}. Send the value without an encoding.");
         }
 
+        request.Received.Audit?.Lease = Parameters.Lease.Of(request.Target) ?? 0;
         ValueTask<ChangeOutcome> writing;
         using (BodyBuffer value = new())
         {

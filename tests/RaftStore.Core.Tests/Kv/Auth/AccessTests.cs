@@ -87,7 +87,8 @@ public sealed class AccessTests
             Assert.Equal((0, 0, null, 0), (result.Version, result.Deleted, result.Previous, result.Parts.Count));
         }
 
-        Assert.Equal(expected == KvStatus.Done, KvCommand.IsAllowed(command.Span, _store.Current.Table<AuthView>().PermissionsOf(new Credential(account), nowMs: 0)));
+        AccountPermissions granted = _store.Current.Table<AuthView>().PermissionsOf(new Credential(account), nowMs: 0);
+        Assert.Equal(expected == KvStatus.Done, KvCommand.IsAllowed(command.Span, granted));
     }
 
     [Fact]

@@ -87,7 +87,7 @@ public sealed class ApplyProperties
                     KvResult result = step.ApplyTo(store);
                     if (CommandRegistry.Find(step.Command) is { IsRequest: true })
                     {
-                        AssertPermitted(before.Table<AuthView>().PermissionsOf(new Credential(SenderOf(step.Command)), nowMs: 0), before, store.Current, result);
+                        AssertPermitted(before.Table<AuthView>().PermissionsOf(new(SenderOf(step.Command)), nowMs: 0), before, store.Current, result);
                     }
                 }
             },

@@ -105,6 +105,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             return refused;
         }
 
+        request.Audit?.Lease = id;
         ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(id, ttlMs));
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
@@ -116,7 +117,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             return malformed;
         }
 
-        ChangeOutcome outcome = await store.WriteAsync(request.Call, new RevokeLeaseCommand(id));
+        ChangeOutcome outcome = await leases.RevokeAsync(request.Call, id);
         return outcome.Problem
             ?? common.WriteJson(context.Response, new DeleteResponse(outcome.Result.Revision, outcome.Result.Deleted), outcome.Result.Revision);
     }
@@ -134,6 +135,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             return refused;
         }
 
+        request.Audit?.Lease = id;
         KvView view = read.View!;
         if (view.Table<LeasesView>().Find(id) is not { } lease)
         {

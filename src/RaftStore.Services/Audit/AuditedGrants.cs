@@ -1,0 +1,71 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Json;
+
+namespace RaftStore.Services.Audit;
+
+/// <summary>What a change grants and revokes: the roles of accounts, and the permissions of roles. Each is kept as JSON, which makes them comparable.</summary>
+internal sealed class AuditedGrants
+{
+    private readonly SortedSet<string> _granted = new(StringComparer.Ordinal);
+    private readonly SortedSet<string> _revoked = new(StringComparer.Ordinal);
+
+    /// <param name="rules">The rules before the change.</param>
+    /// <param name="change">The change.</param>
+    public AuditedGrants(AuthView rules, AuthChange change)
+    {
+        foreach (AuthRecord record in change.Puts)
+        {
+            string[] before = GrantsOf(rules.FindSameAs(record));
+            string[] after = GrantsOf(record);
+            _granted.UnionWith(after.Except(before));
+            _revoked.UnionWith(before.Except(after));
+        }
+
+        _revoked.UnionWith(change.Removals.SelectMany(GrantsOf));
+    }
+
+    /// <summary>The approximate memory size, in bytes.</summary>
+    public long Bytes => _granted.Concat(_revoked).Sum(grant => 64L + (sizeof(char) * grant.Length));
+
+    /// <summary>Writes the fields <c>granted</c> and <c>revoked</c>, unless they are empty.</summary>
+    public void WriteTo(Utf8JsonWriter json)
+    {
+        Write(json, "granted", _granted);
+        Write(json, "revoked", _revoked);
+    }
+
+    private static void Write(Utf8JsonWriter json, string name, SortedSet<string> grants)
+    {
+        if (grants.Count > 0)
+        {
+            json.WritePropertyName(name);
+            json.WriteRawValue($"[{string.Join(',', grants)}]");
+        }
+    }
+
+    private static string[] GrantsOf(AuthRecord? record) => record switch
+    {
+        AuthAccount account => [.. account.Roles.Select(role => $"\"{JsonEncodedText.Encode(role)}\"")],
+        AuthRole role => [.. role.Permissions.Select(ToJson), .. ToJson(role.Admin)],
+        _ => [],
+    };
+
+    private static IEnumerable<string> ToJson(AdminPermissions admin) => Enum.GetValues<AdminPermissions>()
+        .Where(one => byte.IsPow2((byte)one) && admin.HasFlag(one))
+        .Select(one => $$"""{"admin":"{{one.ToString().ToLowerInvariant()}}"}""");
+
+    private static string ToJson(KeyPermission permission)
+    {
+        ArrayBufferWriter<byte> text = new();
+        using (Utf8JsonWriter json = new(text))
+        {
+            json.WriteStartObject();
+            KeyRangeJsonWriter.Write(json, permission.Keys);
+            json.WriteString("access"u8, permission.Access switch { KeyAccess.Read => "read", KeyAccess.Write => "write", _ => "readwrite" });
+            json.WriteEndObject();
+        }
+
+        return Encoding.UTF8.GetString(text.WrittenSpan);
+    }
+}
