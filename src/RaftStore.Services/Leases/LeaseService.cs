@@ -12,7 +12,7 @@ namespace RaftStore.Services.Leases;
 /// for a refusal.</remarks>
 internal sealed class LeaseService
 {
-    /// <summary>How long a caller waits for the leader to tell a lease's remaining time, in milliseconds.</summary>
+    /// <summary>How long a caller waits for the leader before it does without a lease's remaining time or a read index, in milliseconds.</summary>
     private const int QueryTimeoutMs = 500;
 
     private static readonly ServiceCallContext OwnCall = new(Caller.Cluster, RequiredPermission.Authenticated);
@@ -50,7 +50,11 @@ internal sealed class LeaseService
         Problem? refused = await AuthorizeAsync(call, id);
 
         // A request with an idempotency key is proposed even if the lease is gone. It may be a retry, which must get its original result.
-        if (call.Guard is not null && (refused is null || refused.Type == ProblemType.LeaseNotFound))
+        bool isGuarded = call.Guard is not null && (refused is null || refused.Type == ProblemType.LeaseNotFound);
+
+        // A node that is too slow to catch up can still forward a write, whose permission the state machine checks.
+        bool isBehind = refused?.Type == ProblemType.NotProposed;
+        if (isGuarded || isBehind)
         {
             return await RenewAloneAsync(call, id);
         }
@@ -170,7 +174,7 @@ internal sealed class LeaseService
         return [.. outcome.Result.Parts.Select(OutcomeOf)];
     }
 
-    /// <summary>Renews a lease in an entry of its own, which carries the call's idempotency key and fence.</summary>
+    /// <summary>Renews a lease in an entry of its own, which carries the call's credential, idempotency key and fence.</summary>
     private async Task<ChangeOutcome> RenewAloneAsync(ServiceCallContext call, long id)
     {
         ChangeOutcome outcome = await _store.WriteAsync(call with { IsRenewal = true }, new RenewLeasesCommand([id]));
@@ -203,8 +207,13 @@ internal sealed class LeaseService
 
     private async Task<Problem?[]> CatchUpAsync(long[] ids)
     {
-        long deadlineMs = _store.DeadlineOf(OwnCall);
-        Problem? unsure = OutcomeMapper.BeforeWrite(await _host.StartedReplica.ConfirmReadAsync(deadlineMs));
+        RefusalReason reason = await _host.StartedReplica.ConfirmReadAsync(_host.Clock.NowMs + QueryTimeoutMs);
+        if (reason == RefusalReason.NoLeader)
+        {
+            reason = await _host.StartedReplica.ConfirmReadAsync(_store.DeadlineOf(OwnCall));
+        }
+
+        Problem? unsure = OutcomeMapper.BeforeWrite(reason);
         return Array.ConvertAll(ids, _ => unsure);
     }
 

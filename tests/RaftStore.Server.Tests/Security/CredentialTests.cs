@@ -70,15 +70,19 @@ public sealed class CredentialTests
         Assert.Equal(0, (int)(await accounts.AsRootAsync("GET /v1/kv?prefix=ada/"))["count"]!);
     });
 
-    [Fact]
-    public void Renewal_FollowerHasNotHeardOfTheRevokedRole_IsRefused() => Run(async (cluster, accounts, follower) =>
+    [Theory]
+    [InlineData(100)]
+    [InlineData(700)] // No read index arrives in time.
+    public void Renewal_FollowerHasNotHeardOfTheRevokedRole_IsRefused(int delayMs) => Run(async (cluster, accounts, follower) =>
     {
         using HttpClient behind = cluster.Http(follower);
         await accounts.AsRootAsync("POST /v1/leases", """{"id":"7","ttl":"1m"}""");
         await accounts.AsRootAsync("PUT /v1/kv/ada/k?lease=7", "1");
         string ada = await accounts.LogInAsync("ada");
         Assert.Equal(200, await StatusAsync(behind, ada, "POST /v1/leases/7/keepalive"));
-        cluster.Delay(cluster.Leader!, follower, TimeSpan.FromMilliseconds(100));
+        cluster.Delay(cluster.Leader!, follower, TimeSpan.FromMilliseconds(delayMs));
+        await cluster.DelayAsync(TimeSpan.FromSeconds(2));
+        Assert.Equal(200, await StatusAsync(behind, ada, "POST /v1/leases/7/keepalive"));
 
         await accounts.RevokeRolesAsync("ada");
 
