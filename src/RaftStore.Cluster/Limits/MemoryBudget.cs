@@ -66,8 +66,14 @@ internal sealed class MemoryBudget
     /// <inheritdoc cref="MemoryShares.ReadAhead"/>
     public long ReadAheadBytes => Shares.ReadAhead;
 
+    /// <inheritdoc cref="MemoryShares.ReceiveWindow"/>
+    public int ReceiveWindowBytes => Shares.ReceiveWindow;
+
     /// <inheritdoc cref="MemoryShares.MaxConnections"/>
     public long MaxConnections => Shares.MaxConnections;
+
+    /// <inheritdoc cref="MemoryShares.MaxTlsConnections"/>
+    public long MaxTlsConnections => Shares.MaxTlsConnections;
 
     /// <summary>Limits long requests of both APIs, from their arrival until their response. One connection may use most of this memory, because an application
     /// may send all its puts over one connection.</summary>
@@ -76,7 +82,7 @@ internal sealed class MemoryBudget
     /// <summary>Limits long responses that clients have not read yet, including the new changes that watches are sending.</summary>
     public MemoryLimiter Responses { get; }
 
-    /// <summary>Limits the connections whose send buffer is full.</summary>
+    /// <summary>Limits what connections hold beyond their reservations: HTTP/2 streams, their pending work, and buffered bytes.</summary>
     public MemoryLimiter SendBuffers { get; }
 
     /// <summary>Limits the changes that watches read from history.</summary>

@@ -14,6 +14,12 @@ internal interface IEvictable
 
     /// <summary>Ends the transfer, which releases its permits. Must not block.</summary>
     void Evict();
+
+    /// <summary>Tells an owner that its permits have grown, or shrunk if the bytes are negative. Must not take a lock.</summary>
+    void NoteHeld(long bytes)
+    {
+        // Most owners keep no count.
+    }
 }
 
 /// <summary>Enforces one of the shares of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first.
@@ -44,6 +50,10 @@ internal sealed class MemoryLimiter
     private readonly int _stallTimeoutMs;
     private readonly MemoryPool _own = new();
     private readonly MemoryPool _shared;
+
+    /// <summary>Allocated memory that did not fit. It is counted apart, so that it does not take the room that the thresholds leave to other clients.</summary>
+    private readonly MemoryPool _overdrafts = new();
+
     private readonly LinkedList<Permit> _transfers = [];
     private readonly LinkedList<(Permit Permit, long Bytes, TaskCompletionSource<Permit?> Granted)> _waiting = [];
 
@@ -102,6 +112,7 @@ internal sealed class MemoryLimiter
         {
             (_own.CapacityBytes, _usesShared) = (capacityBytes, maxPermitBytes > 0);
             MaxPermitBytes = _usesShared ? maxPermitBytes : capacityBytes;
+            _overdrafts.CapacityBytes = MaxPermitBytes;
             _ceilingBytes = Math.Max(_ceilingBytes, MaxPermitBytes);
             GrantWaiting();
         }
@@ -124,17 +135,23 @@ internal sealed class MemoryLimiter
         return permit.TryGrowTo(bytes) ? permit : null;
     }
 
-    /// <summary>Counts memory that is already allocated, even if it does not fit. If it does not, the owner is evicted as soon as it has stalled.</summary>
-    public Permit AcquireAnyway(IEvictable owner, long bytes)
+    /// <summary>Counts allocated memory after <see cref="TryAcquire"/> has refused it. The owner is evicted as soon as it has stalled.</summary>
+    /// <returns>Null if the client has its share of the overdrafts too, which together stay below <see cref="MaxPermitBytes"/>.</returns>
+    public Permit? TryOverdraw(IEvictable owner, long bytes)
     {
         Permit permit = new(this, owner, transfer: null);
         lock (Gate)
         {
-            permit.IsOverdraft = !TryGrant(permit, bytes);
-            Count(permit, bytes - permit.Bytes);
-        }
+            if (!_overdrafts.Fits(permit, bytes, OversizedFactor))
+            {
+                return null;
+            }
 
-        return permit;
+            permit.Pool = _overdrafts;
+            Count(permit, bytes);
+            permit.NoteHeld(bytes);
+            return permit;
+        }
     }
 
     /// <summary>Waits for a permit. Waiters are served in order, but those whose request does not fit yet are skipped.</summary>
@@ -208,6 +225,7 @@ internal sealed class MemoryLimiter
             : null;
         permit.Pool = pool ?? permit.Pool;
         Count(permit, pool is null ? hadBytes : bytes);
+        permit.NoteHeld(permit.Bytes - hadBytes);
         if (pool is null && !isOversized)
         {
             NoteDemand(_own, permit);
@@ -263,7 +281,7 @@ internal sealed class MemoryLimiter
         {
             // Those who still wait renew their demand here.
             GrantWaiting();
-            victims = [.. _transfers.Where(permit => permit.CheckStalled() && (permit.IsOverdraft || IsWanted(permit)))];
+            victims = [.. _transfers.Where(permit => permit.CheckStalled() && (permit.Pool == _overdrafts || IsWanted(permit)))];
             _refused.Clear();
             if (--_sweepsLeft <= 0)
             {
@@ -303,8 +321,6 @@ internal sealed class MemoryLimiter
 
         internal MemoryPool Pool { get; set; } = limiter._own;
 
-        internal bool IsOverdraft { get; set; }
-
         internal LinkedListNode<Permit>? Node { get; set; }
 
         /// <summary>Grows the permit to the given size if there is capacity now. Otherwise the permit stays as it is.</summary>
@@ -323,6 +339,7 @@ internal sealed class MemoryLimiter
             {
                 if (keptBytes < Bytes)
                 {
+                    NoteHeld(keptBytes - Bytes);
                     limiter.Count(this, keptBytes - Bytes);
                     Pool.Limiters.ForEach(sharing => sharing.GrantWaiting());
                 }
@@ -331,6 +348,8 @@ internal sealed class MemoryLimiter
 
         /// <inheritdoc/>
         public void Dispose() => ShrinkTo(0);
+
+        internal void NoteHeld(long bytes) => (owner as IEvictable)?.NoteHeld(bytes);
 
         /// <summary>Counts a sweep, and returns true if the transfer has stalled.</summary>
         internal bool CheckStalled()

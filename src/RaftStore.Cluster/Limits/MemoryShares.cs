@@ -26,6 +26,9 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes, l
     /// <summary>The memory of a connection with an unfinished request, without its read-ahead.</summary>
     private const long ConnectionBytes = 24 << 10;
 
+    /// <summary>What TLS adds to a connection: the rest of the 111 KiB that an agent was measured at (docs/reference/measurements.md).</summary>
+    private const long TlsBytes = 45 << 10;
+
     private static readonly long DefaultValueBytes = new KvLimits().MaxValueBytes;
 
     /// <summary>The largest store quota that fits into the budget.</summary>
@@ -55,10 +58,16 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes, l
     /// <summary>How much a connection may read ahead of its request. A small node reads only one socket buffer ahead.</summary>
     public long ReadAhead => Math.Clamp(TotalBytes >> 15, 4 << 10, 16 << 10);
 
+    /// <summary>How much an HTTP/2 connection may send that no request has read yet. The bounds are Kestrel's earlier default and its present one.</summary>
+    public int ReceiveWindow => (int)Math.Clamp(TotalBytes >> 10, 128 << 10, 1 << 20);
+
     /// <summary>How many connections fit into their share.</summary>
     public long MaxConnections => Connections / (ConnectionBytes + ReadAhead);
 
-    /// <summary>The send buffers of clients that read more slowly than the node writes.</summary>
+    /// <summary>How many connections fit if they use TLS.</summary>
+    public long MaxTlsConnections => Connections / (ConnectionBytes + ReadAhead + TlsBytes);
+
+    /// <summary>Unsent bytes, and HTTP/2 streams with their pending work.</summary>
     public long SendBuffers => Math.Min(Transfers / 48 * 6, 256 << 20);
 
     /// <summary>Long requests.</summary>

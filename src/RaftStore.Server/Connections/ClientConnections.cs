@@ -80,7 +80,8 @@ internal sealed class ClientConnections
 
     private void Resize()
     {
-        int limit = (int)Math.Min(_maxByFiles, _node.Budget.MaxConnections);
+        long maxByMemory = _node.ClientCertificates is null ? _node.Budget.MaxConnections : _node.Budget.MaxTlsConnections;
+        int limit = (int)Math.Min(_maxByFiles, maxByMemory);
         (LimitedBy, string source) = limit < _maxByFiles ? ("max-memory", "--max-memory")
             : limit < _settings.MaxConnections ? ("open-files", "the limit on open files, ulimit -n") : ("connection-limit", "--connection-limit");
         Limiter.Resize(limit, source);

@@ -7,14 +7,13 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Writes the responses of one connection. When the buffer is full and the server must wait for the client, the connection takes a permit from
-/// <see cref="MemoryBudget.SendBuffers"/>. It is closed only if the client stalls.</summary>
-internal sealed class ClientPipeWriter(
-    ConnectionContext connection, ClientId client, MemoryLimiter buffers, ClientByteCounter? meter, ActiveClientCounter recent)
+/// <summary>Writes the responses of one connection. While the socket's buffer is full, its bytes are charged to the connection's
+/// <see cref="Memory"/>. This object also owns the permits of the connection's requests.</summary>
+internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId client, ClientByteCounter? meter, ActiveClientCounter recent)
     : LargeBufferWriter(connection.Transport.Output), IDuplexPipe, IEvictable
 {
-    /// <summary>The most memory that a waiting connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, and other overhead.</summary>
-    public const int BufferBytes = 160 << 10;
+    /// <summary>What Kestrel's buffer may hold from earlier flushes when a flush has to wait.</summary>
+    private const int BufferBytes = 64 << 10;
 
     /// <summary>Bytes are not held back beyond this: three TLS records, which fit into one 64 KiB packet of TCP segmentation offload.</summary>
     private const int BatchBytes = 48 << 10;
@@ -36,6 +35,9 @@ internal sealed class ClientPipeWriter(
     /// <summary>The total number of bytes sent on the connection.</summary>
     public long SentBytes { get; private set; }
 
+    /// <summary>What the connection holds. <see cref="Attach"/> creates it.</summary>
+    public ConnectionMemory Memory { get; private set; } = null!;
+
     /// <summary>Inserts a <see cref="ClientPipeWriter"/> between a new connection and Kestrel.</summary>
     /// <returns>A permit that counts against the client's connection limit; null if the client has reached that limit. Dispose of the permit when the
     /// connection ends.</returns>
@@ -43,15 +45,17 @@ internal sealed class ClientPipeWriter(
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
         ClientByteCounter? meter = limits.CountsBytes ? new ClientByteCounter(limits, client) : null;
-        ClientPipeWriter output = new(connection, client, buffers, meter, recent);
+        ClientPipeWriter output = new(connection, client, meter, recent);
+        output.Memory = new ConnectionMemory(buffers, output);
         connection.Transport = output;
         connection.Features.Set(output);
         return limits.TakeConnection(client);
     }
 
     /// <inheritdoc/>
-    /// <remarks>The connection is aborted on the thread pool, because Kestrel holds a lock while it flushes.</remarks>
-    public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static open => open.Abort(), connection, preferLocal: false);
+    /// <remarks>The connection is aborted on the thread pool, because Kestrel holds a lock while it flushes. The thread's own queue goes
+    /// before the requests that wait in the common one.</remarks>
+    public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static open => open.Abort(), connection, preferLocal: true);
 
     /// <summary>Records who sends a request. An account stays on record, or it could get a second share of memory by leaving out its credentials.</summary>
     public void NoteClient(ClientId client)
@@ -63,18 +67,8 @@ internal sealed class ClientPipeWriter(
         }
     }
 
-    /// <summary>True if the connection would get a permit to wait for its client.</summary>
-    public bool CanWait()
-    {
-        // A quarter of the capacity always has room, so most responses need no lock.
-        if (buffers.UsedBytes + BufferBytes <= buffers.CapacityBytes / 4)
-        {
-            return true;
-        }
-
-        using MemoryLimiter.Permit? permit = buffers.TryAcquire(this, BufferBytes);
-        return permit is not null;
-    }
+    /// <inheritdoc/>
+    public void NoteHeld(long bytes) => Memory.AddReserved(bytes);
 
     /// <summary>Announces that at least this many more bytes will be written and flushed without a pause. Until then, flushes are combined.</summary>
     public void Expect(long bytes) => _expectedBytes = SentBytes + UnflushedBytes + bytes;
@@ -91,13 +85,26 @@ internal sealed class ClientPipeWriter(
         meter?.Sent(unsent);
         SentBytes += unsent;
         ValueTask<FlushResult> sending = base.FlushAsync(cancellationToken);
-        return sending.IsCompleted ? sending : WaitAsync(sending);
+        if (sending.IsCompleted)
+        {
+            return sending;
+        }
+
+        long unencryptedBytes = Math.Max(0, _expectedBytes - SentBytes);
+        return WaitAsync(sending, BufferBytes + unsent + unencryptedBytes);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending)
+    private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending, long heldBytes)
     {
-        using MemoryLimiter.Permit permit = buffers.AcquireAnyway(this, BufferBytes);
-        return await sending;
+        Memory.AddBuffer(heldBytes);
+        try
+        {
+            return await sending;
+        }
+        finally
+        {
+            Memory.AddBuffer(-heldBytes);
+        }
     }
 }

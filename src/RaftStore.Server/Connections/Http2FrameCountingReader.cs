@@ -35,6 +35,7 @@ internal sealed class Http2FrameCountingReader(
             Http2FrameRateLimiter budget = new(maxStreams);
             connection.Transport = new Http2FrameCountingReader(
                 connection, connection.Transport, connection.Features.GetRequiredFeature<ClientPipeWriter>(), budget, log);
+            MeteredMemoryPool.Attach(connection);
             connection.Features.Set(budget);
             connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
         }

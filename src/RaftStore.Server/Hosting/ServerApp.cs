@@ -113,6 +113,8 @@ internal static class ServerApp
         KestrelServerLimits limits = kestrel.Limits;
         limits.MaxConcurrentUpgradedConnections = 0;
         limits.Http2.MaxStreamsPerConnection = connections.MaxStreams;
+        limits.Http2.InitialConnectionWindowSize = kestrel.ApplicationServices.GetRequiredService<NodeHost>().Budget.ReceiveWindowBytes;
+        limits.Http2.InitialStreamWindowSize = limits.Http2.InitialConnectionWindowSize / 4 * 3;
         limits.MaxRequestBodySize = Kv.HardLimits.MaxValueBytes;
         limits.MaxRequestLineSize = MaxRequestLineBytes;
         limits.MaxRequestHeadersTotalSize = MaxRequestHeaderBytes;

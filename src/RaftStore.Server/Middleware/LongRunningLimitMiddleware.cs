@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Primitives;
 using RaftStore.Cluster.Limits;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Limits;
@@ -10,34 +9,21 @@ namespace RaftStore.Server.Middleware;
 /// connections together. An HTTP/1.1 request has a connection to itself, which the <see cref="ConnectionLimiter"/> has counted.</summary>
 internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeService node, WatchService watches, UnauthenticatedStreamLimiter streams)
 {
-    /// <summary>The memory of an open stream without its headers. A gRPC stream with one watch was measured at 14 KiB, and the watch has its own
-    /// permit.</summary>
-    private const int StreamBytes = 12 << 10;
-
     /// <summary>Counts the request while it runs, if its endpoint is long-running.</summary>
     public Task InvokeAsync(HttpContext context) =>
         ApiRequest.Of(context).Policy.IsLongRunning && context.Features.Get<LongRunningRequestLimiter>() is { } requests
             ? CountAsync(context, requests) : next(context);
 
-    private static long BytesOf(HttpContext context)
-    {
-        RequestTarget target = ApiRequest.Of(context).Target;
-        long characters = target.Path.Length + target.Query.Length;
-        foreach ((string name, StringValues values) in context.Request.Headers)
-        {
-            characters += name.Length + values.ToString().Length;
-        }
-
-        return StreamBytes + (characters * sizeof(char));
-    }
-
     private async Task CountAsync(HttpContext context, LongRunningRequestLimiter requests)
     {
         ApiRequest request = ApiRequest.Of(context);
+        ConnectionMemory? connection = context.Features.Get<ConnectionMemory>();
+        long bytes = StreamMemory.BytesOf(context);
+        long movedBytes = 0;
         try
         {
             Problem? overloaded = requests.Enter();
-            using MemoryLimiter.Permit? permit = overloaded is null ? node.Budget.Streams.TryAcquire(ClientId.Of(request.Caller), BytesOf(context)) : null;
+            using MemoryLimiter.Permit? permit = overloaded is null ? node.Budget.Streams.TryAcquire(ClientId.Of(request.Caller), bytes) : null;
             if (permit is null)
             {
                 request.Problem = overloaded ?? watches.Refuse(request.Caller);
@@ -49,10 +35,14 @@ internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeServi
                 return;
             }
 
+            // The stream has its own permit while it runs, so that idle watches leave the connection room for other requests.
+            movedBytes = bytes;
+            connection?.AddWork(-movedBytes);
             await next(context);
         }
         finally
         {
+            connection?.AddWork(movedBytes);
             requests.Leave();
         }
     }

@@ -1,15 +1,17 @@
 using System.Diagnostics;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
+using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Wraps each request. Writes the error response, if any, and records the request in the metrics, the trace and the audit log.</summary>
+/// <summary>Wraps each request. Charges its stream, writes any error response, and records the request in the metrics, the trace and the audit log.</summary>
 /// <remarks>One middleware handles errors, telemetry and auditing, because every additional async middleware costs an allocation per request.</remarks>
-internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders common, RequestTelemetry telemetry, InternalErrorReporter internalErrors)
+internal sealed class RequestScopeMiddleware(
+    RequestDelegate next, CommonHeaders common, RequestTelemetry telemetry, InternalErrorReporter internalErrors, UnauthenticatedStreamLimiter streams)
 {
     /// <summary>Runs the rest of the pipeline.</summary>
     public async Task InvokeAsync(HttpContext context)
@@ -17,19 +19,27 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders
         long started = Stopwatch.GetTimestamp();
         ApiRequest request = ApiRequest.Of(context);
         using ConnectionLimiter.BusyConnectionScope usage = new(context);
+        using StreamMemory stream = new(context);
         using Activity? activity = telemetry.Begin(context, request);
         try
         {
-            if (!request.Policy.RunsInline)
+            if (stream.MustRefuse)
             {
-                // A request starts on an I/O thread that serves many sockets. Move the request to the thread pool, or to the simulator's scheduler.
-                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
+                stream.Refuse(request, streams);
+            }
+            else
+            {
+                if (!request.Policy.RunsInline)
+                {
+                    // A request starts on an I/O thread that serves many sockets. Move the request to the thread pool, or to the simulator's scheduler.
+                    await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
+                }
+
+                await next(context);
             }
 
-            await next(context);
-            if (request.Problem is null && context.Response.HasStarted && !request.Policy.IsGrpc)
+            if (request.Problem is null && !request.Policy.IsGrpc && MustFlush(context))
             {
-                // Flush, because Kestrel does not send bytes that a handler wrote after its last flush.
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
             }
         }
@@ -60,6 +70,11 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders
 
     private static string OutcomeOf(HttpContext context, ApiRequest request) => request.Problem?.Type.Name ?? request.Policy.ErrorFormat?.OutcomeOf(context)
         ?? (context.Response.StatusCode is >= StatusCodes.Status400BadRequest and int status ? status.ToString(CultureInfo.InvariantCulture) : "ok");
+
+    /// <summary>Kestrel does not send bytes that a handler wrote after its last flush. And over HTTP/2, only a flush waits for the client, so that the request
+    /// keeps what it has reserved until its response is read.</summary>
+    private static bool MustFlush(HttpContext context) => context.Response.HasStarted
+        || (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Response.BodyWriter.UnflushedBytes > MemoryBudget.FreeBytes);
 
     private Problem ToProblem(HttpContext context, Exception exception) => exception switch
     {

@@ -5,7 +5,8 @@ using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Charges responses of either API to the memory budget. The memory is charged to the request's connection until the request ends.</summary>
+/// <summary>Reserves memory for long responses of either API, so that they take turns. A reservation lasts until its request ends.</summary>
+/// <remarks>What a handler writes without one is still charged, by <see cref="ConnectionMemory"/>, but it can no longer wait.</remarks>
 internal static class ResponseMemoryLimiter
 {
     /// <summary>How many bytes of a long response are copied out of the store at a time. A chunk may be larger if it holds a single long item.</summary>
@@ -14,6 +15,9 @@ internal static class ResponseMemoryLimiter
     /// <summary>The number of bytes between flushes, which is half of Kestrel's response buffer.</summary>
     private const int SendBytes = 32 << 10;
 
+    /// <summary>About the length of an item's field names and numbers in JSON.</summary>
+    private const int ItemOverheadBytes = 100;
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     private static readonly Problem TooLarge = new(ProblemType.RangeTooLarge,
@@ -21,19 +25,6 @@ internal static class ResponseMemoryLimiter
 
     /// <summary>The owner that is charged for a request's memory: the request's connection.</summary>
     public static object OwnerOf(HttpContext context) => context.Features.Get<ClientPipeWriter>() ?? (object)context.Connection;
-
-    /// <summary>Checks whether a long response may begin: its connection must be able to get a send buffer.</summary>
-    /// <returns>Null, or the error to respond with. The connection is closed after the error.</returns>
-    public static Problem? CheckSendBuffer(this HttpContext context)
-    {
-        if (context.Features.Get<ClientPipeWriter>()?.CanWait() != false)
-        {
-            return null;
-        }
-
-        context.Response.Headers.Connection = "close";
-        return new Problem(ProblemType.Overloaded, "This client has too many unread responses. Read those first, or try again later.");
-    }
 
     /// <summary>Reserves memory for a response before the response is built, and waits if necessary.</summary>
     /// <returns>Null, or the error to respond with.</returns>
@@ -53,9 +44,13 @@ internal static class ResponseMemoryLimiter
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => bytes > responses.MaxPermitBytes ? TooLarge : Keep(context, responses.TryAcquire(OwnerOf(context), bytes));
 
-    /// <summary>The memory to reserve for streaming items over the HTTP API. A response with only short items needs no reservation, because
-    /// <see cref="MemoryBudget.SendBuffers"/> already limits the memory of connection buffers.</summary>
-    public static long BytesFor(int longestItemBytes) => longestItemBytes > ChunkBytes ? longestItemBytes : 0;
+    /// <summary>The memory to reserve for streaming items over the HTTP API: one item, and the bytes between two flushes. It is 0 for a short
+    /// response.</summary>
+    public static long BytesFor(int longestItemBytes, int items)
+    {
+        long responseBytes = (long)items * (longestItemBytes + ItemOverheadBytes);
+        return responseBytes <= MemoryBudget.FreeBytes ? 0 : longestItemBytes + Math.Min(responseBytes, ChunkBytes);
+    }
 
     /// <summary>Measures the page that a cursor will return, without copying values. Resets the cursor afterwards.</summary>
     /// <param name="maxBytes">The limit for the keys and values together. The page always includes its first item, even if that item alone exceeds the size

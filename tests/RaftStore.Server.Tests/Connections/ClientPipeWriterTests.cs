@@ -2,14 +2,11 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
 using RaftStore.Node.Threads;
 using RaftStore.Server.Connections;
-using RaftStore.Server.Middleware;
-using RaftStore.Services.Errors;
 using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Tests.Connections;
@@ -21,7 +18,7 @@ public sealed class ClientPipeWriterTests
     private readonly FakeTimeProvider _time = new();
     private readonly MemoryLimiter _unread;
 
-    public ClientPipeWriterTests() => (_unread = new(_time) { ThresholdFactor = 1 }).Resize(8 * ClientPipeWriter.BufferBytes);
+    public ClientPipeWriterTests() => (_unread = new(_time) { ThresholdFactor = 1 }).Resize(8 * ConnectionMemory.StepBytes);
 
     [Fact]
     public async Task Response_Unread_HoldsAPermitUntilRead()
@@ -47,7 +44,7 @@ public sealed class ClientPipeWriterTests
         Task<FlushResult>[] waiting = [.. greedy.Take(4).Select(client => client.Write(Client.BufferBytes))];
         Assert.All(waiting, flush => Assert.False(flush.IsCompleted));
 
-        Assert.Equal(ProblemType.Overloaded, greedy[4].CheckLongResponse()?.Type);
+        Assert.False(greedy[4].HasRoom());
 
         // Beyond the limit, a client that reads continues, and one that stalls is disconnected.
         Task<FlushResult> read = greedy[4].Write(Client.BufferBytes);
@@ -66,7 +63,7 @@ public sealed class ClientPipeWriterTests
         Assert.False(refused.IsCompleted);
 
         Client modest = new(_unread, address: 2);
-        Assert.Null(modest.CheckLongResponse());
+        Assert.True(modest.HasRoom());
         Assert.False(modest.Write(Client.BufferBytes).IsCompleted);
         Assert.False(modest.IsClosed.IsCancellationRequested);
 
@@ -75,7 +72,7 @@ public sealed class ClientPipeWriterTests
         await refused;
         await greedy[0].ReadAllAsync();
         await waiting[0];
-        Assert.Null(greedy[0].CheckLongResponse());
+        Assert.True(greedy[0].HasRoom());
     }
 
     [Fact]
@@ -86,8 +83,47 @@ public sealed class ClientPipeWriterTests
         Assert.All(greedy[..4], client => Assert.False(client.Write(Client.BufferBytes).IsCompleted));
 
         greedy[4].SendAs(account: 0);
-        Assert.Equal(ProblemType.Overloaded, greedy[4].CheckLongResponse()?.Type);
-        Assert.Null(new Client(_unread, address: 1).CheckLongResponse());
+        Assert.False(greedy[4].HasRoom());
+        Assert.True(new Client(_unread, address: 1).HasRoom());
+    }
+
+    [Fact]
+    public async Task Response_BeyondTheOverdraft_EndsItsConnectionAtOnce()
+    {
+        Client greedy = new(_unread, address: 1);
+        Assert.False(greedy.Write(6 * ConnectionMemory.StepBytes).IsCompleted);
+        Assert.Equal(7 * ConnectionMemory.StepBytes, _unread.UsedBytes);
+        Assert.True(new Client(_unread, address: 2).HasRoom());
+        long usedBytes = _unread.UsedBytes;
+
+        Client further = new(_unread, address: 1);
+        Assert.False(further.Write((int)_unread.CapacityBytes).IsCompleted);
+
+        Assert.Equal(usedBytes, _unread.UsedBytes);
+        await Eventually.HoldsAsync("the connection is closed", () => further.IsClosed.IsCancellationRequested);
+        Assert.False(greedy.IsClosed.IsCancellationRequested);
+    }
+
+    [Fact]
+    public void Response_WithAReservation_IsNotChargedTwice()
+    {
+        MemoryLimiter responses = new(_time);
+        responses.Resize(2 << 20);
+        Client client = new(_unread, address: 1);
+        using MemoryLimiter.Permit? reserved = responses.TryAcquire(client.Owner, 1 << 20);
+
+        Assert.False(client.Write(1 << 20).IsCompleted);
+
+        Assert.Equal(ConnectionMemory.StepBytes, _unread.UsedBytes);
+    }
+
+    [Fact]
+    public void Overdraft_WithUnusedBytes_AdmitsNoWork()
+    {
+        Client client = new(_unread, address: 1);
+        Assert.False(client.Write(6 * ConnectionMemory.StepBytes).IsCompleted);
+
+        Assert.False(client.Owner.Memory.TryAddWork(1));
     }
 
     [Theory]
@@ -172,6 +208,8 @@ public sealed class ClientPipeWriterTests
 
         public CancellationToken IsClosed { get; }
 
+        public ClientPipeWriter Owner => _feature!;
+
         public Task<FlushResult> Write(int bytes)
         {
             _output.GetSpan(bytes)[..bytes].Clear();
@@ -183,11 +221,15 @@ public sealed class ClientPipeWriterTests
 
         public async Task ReadAllAsync() => _responses.Reader.AdvanceTo((await _responses.Reader.ReadAsync()).Buffer.End);
 
-        public Problem? CheckLongResponse()
+        public bool HasRoom()
         {
-            DefaultHttpContext context = new();
-            context.Features.Set(_feature);
-            return context.CheckSendBuffer();
+            bool hasRoom = _feature!.Memory.TryAddWork(ConnectionMemory.StepBytes);
+            if (hasRoom)
+            {
+                _feature.Memory.AddWork(-ConnectionMemory.StepBytes);
+            }
+
+            return hasRoom;
         }
     }
 

@@ -141,6 +141,7 @@ public sealed class MemoryBudgetTests
             .. columns[0].Empty.Parts.Select((part, index) => Row(part.Name, shares => shares.Parts[index].Bytes / (double)MiB)),
             Row("**sum**", shares => shares.Parts.Sum(part => part.Bytes) / (double)MiB),
             Row("largest permit", shares => shares.MaxPermit / (double)MiB), Row("number of connections", shares => shares.MaxConnections),
+            Row("the same with TLS", shares => shares.MaxTlsConnections),
         ];
         string path = Path.Combine(Repository.Root, "docs", "reference", "limits.md");
         string page = File.ReadAllText(path);

@@ -2,6 +2,7 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Locks;
 using RaftStore.Services.Watches;
 
@@ -48,7 +49,10 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
     /// <summary>Reads the leader's key.</summary>
     public async Task<LeaderResponse> LeaderAsync(EtcdCall call, LeaderRequest request)
     {
-        LeaderResponse found = await ReadLeaderAsync(call, request.Name);
+        (LeaderResponse found, IDisposable? permit) = await ReadLeaderAsync(call, request.Name);
+
+        // The finished response gets its own permit.
+        permit?.Dispose();
         return found.Kv is null ? throw EtcdErrors.Unknown("election: no leader") : found;
     }
 
@@ -57,46 +61,88 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
     public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> responses)
     {
         long sentRevision = 0;
+        long revision = 0;
         while (true)
         {
-            LeaderResponse found = await ReadLeaderAsync(call, request.Name);
-            long revision = found.Header!.Revision;
-            KeyValue? leader = found.Kv;
-            leader ??= await WaitForCandidateAsync(call, request.Name, revision);
-            if (leader is null)
+            if (await SendLeaderAsync() is not { } leader)
             {
                 continue;
             }
 
-            revision = Math.Max(revision, leader.ModRevision);
-            IAsyncEnumerable<KeyValue> versions = ChangesAsync(call, new WatchQuery(KeyRange.Only(leader.Key)), revision).Prepend(leader);
+            IAsyncEnumerable<KeyValue> versions = ChangesAsync(call, new WatchQuery(KeyRange.Only(leader.Key)), revision);
             await foreach (KeyValue version in versions.TakeWhile(version => version.Lease == leader.Lease && version.Version > 0))
             {
-                if (version.ModRevision != sentRevision)
-                {
-                    sentRevision = version.ModRevision;
-                    await responses.WriteAsync(new LeaderResponse { Header = node.HeaderAt(Math.Max(revision, sentRevision)), Kv = version }, call.Cancelled);
-                }
+                await SendAsync(version);
+            }
+        }
+
+        // Returns the leader without its value, which an idle stream must not hold.
+        async Task<KeyValue?> SendLeaderAsync()
+        {
+            (LeaderResponse found, IDisposable? permit) = await ReadLeaderAsync(call, request.Name);
+            revision = found.Header!.Revision;
+            KeyValue? first = found.Kv ?? await WaitForCandidateAsync(call, request.Name, revision);
+            if (first is null)
+            {
+                return null;
+            }
+
+            using IDisposable? sending = permit ?? await ReserveAsync(call, first.Value.Length);
+            revision = Math.Max(revision, first.ModRevision);
+            await SendAsync(first);
+            return new KeyValue { Key = first.Key.ToArray(), Lease = first.Lease };
+        }
+
+        async Task SendAsync(KeyValue version)
+        {
+            if (version.ModRevision != sentRevision)
+            {
+                sentRevision = version.ModRevision;
+                await responses.WriteAsync(new LeaderResponse { Header = node.HeaderAt(Math.Max(revision, sentRevision)), Kv = version }, call.Cancelled);
             }
         }
     }
 
     private static RpcException MissingLeader() => EtcdErrors.Unknown("\"leader\" field must be provided");
 
-    /// <returns>The response, without a key if there is no leader.</returns>
-    private async Task<LeaderResponse> ReadLeaderAsync(EtcdCall call, ReadOnlyMemory<byte> name)
+    /// <returns>The response, without a key if there is no leader, and the permit for a long value.</returns>
+    private async Task<(LeaderResponse Response, IDisposable? Permit)> ReadLeaderAsync(EtcdCall call, ReadOnlyMemory<byte> name)
     {
         using ReadOutcome read = await store.ScanAsync(call.Service, default);
         EtcdErrors.ThrowIfAny(read.Problem);
         KvView view = read.View!;
         view.Demand(LockClaim.RangeOf(name.Span));
         LeaderResponse response = new() { Header = node.HeaderAt(view.Revision) };
-        if (view.Locks.Holder(name.Span) is { } holder && read.Reader!.TryGet(holder.Key.Span, view.Revision, out KvItem item))
+        if (view.Locks.Holder(name.Span) is not { } holder || !read.Reader!.TryGet(holder.Key.Span, view.Revision, 0, out _, out int valueBytes, out _))
         {
-            return response with { Kv = item.ToMessage() };
+            return (response, null);
         }
 
-        return response;
+        IDisposable? permit = await ReserveAsync(call, valueBytes);
+        try
+        {
+            read.Reader.TryGet(holder.Key.Span, view.Revision, out KvItem item);
+            return (response with { Kv = item.ToMessage() }, permit);
+        }
+        catch
+        {
+            permit?.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Waits for the memory to send a value: its copy, the encoded message, and the connection's buffers.</summary>
+    /// <returns>Null for a short value.</returns>
+    private async ValueTask<IDisposable?> ReserveAsync(EtcdCall call, int valueBytes)
+    {
+        if (valueBytes <= MessageMemoryLimiter.FreeBytes)
+        {
+            return null;
+        }
+
+        object owner = call.MemoryOwner ?? ResponseMemoryLimiter.OwnerOf(call.Http!);
+        long bytes = Math.Min(3L * valueBytes, store.Responses.MaxPermitBytes);
+        return await store.Responses.AcquireAsync(owner, bytes, Timeout.InfiniteTimeSpan, call.Cancelled);
     }
 
     /// <summary>Waits for the first candidate of an election that had none at a revision.</summary>

@@ -37,7 +37,10 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
     public async Task RunStreamAsync(HttpContext context, EtcdCall call, Func<EtcdCall, Task> handler)
     {
         CheckLeader(context);
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, node.Stopping);
+
+        // A stream that ends by itself gets the same time to finish as a unary call. etcd's clients do not resume a RangeStream.
+        CancellationToken stopping = ApiRequest.Of(context).Policy.IsLongRunning ? node.Stopping : CancellationToken.None;
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, stopping);
         Task responding = handler(call with { Cancelled = end.Token, MemoryOwner = ResponseMemoryLimiter.OwnerOf(context) });
         Task ending = WaitForEndAsync(WantsLeader(context), end.Token);
         Caller caller = call.Service.Caller;
@@ -51,7 +54,7 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
             throw EtcdErrors.CredentialEnded();
         }
 
-        if (first == responding && !node.Stopping.IsCancellationRequested)
+        if (first == responding && !stopping.IsCancellationRequested)
         {
             try
             {
@@ -70,7 +73,7 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
         }
 
         await responding.SuppressThrowing();
-        if (node.Stopping.IsCancellationRequested)
+        if (stopping.IsCancellationRequested)
         {
             throw EtcdErrors.Stopped();
         }

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Leases;
 
@@ -13,6 +14,9 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
     /// <summary>The maximum number of renewals in flight on one stream.</summary>
     private const int MaxRenewals = 1000;
+
+    /// <summary>The memory of a renewal in flight. 300,000 of them took a node to 483 MiB.</summary>
+    private const int RenewalBytes = 1536;
 
     /// <summary>A response that waits no longer than this for its turn still has the whole TTL, in milliseconds. The leader allows for that delay.</summary>
     private const int MaxLateMs = Node.LeaseReport.ResponseTimeMs / 2;
@@ -50,13 +54,16 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     public async Task KeepAliveAsync(EtcdCall call, IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses)
     {
         using CancellationTokenSource failed = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
+        ConnectionMemory? memory = (call.MemoryOwner as ClientPipeWriter)?.Memory;
         Task responding = Task.CompletedTask;
         try
         {
             for (long count = 1; await requests.MoveNext(failed.Token); count++)
             {
-                responding = RespondAsync(responding, requests.Current.Id);
-                if (count % MaxRenewals == 0)
+                // The stream's own charge covers one renewal. So without memory, the stream only becomes slower.
+                bool isCharged = memory?.TryAddWork(RenewalBytes) != false;
+                responding = RespondAsync(responding, requests.Current.Id, isCharged ? RenewalBytes : 0);
+                if (!isCharged || count % MaxRenewals == 0)
                 {
                     await responding;
                 }
@@ -73,7 +80,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
         await responding;
 
-        async Task RespondAsync(Task previous, long id)
+        async Task RespondAsync(Task previous, long id, int chargedBytes)
         {
             try
             {
@@ -83,6 +90,10 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             {
                 await failed.CancelOnContextAsync();
                 throw;
+            }
+            finally
+            {
+                memory?.AddWork(-chargedBytes);
             }
         }
     }

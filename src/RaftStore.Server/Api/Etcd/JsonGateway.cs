@@ -66,6 +66,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
 
         try
         {
+            memory.HoldParts(context, requests.Count);
             context.Response.BeginStream(MediaTypes.Json);
             await RunWithTimeoutAsync(context, end => interceptor.RunStreamAsync(
                 context, new EtcdCall(request.Call, end), call => handler(call, requests, new LineWriter<TResponse>(context.Response))));

@@ -89,8 +89,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// <returns>Null, or the error to respond with.</returns>
     public Problem? CheckDecoding(ReadOnlySpan<byte> json) => (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
 
-    /// <summary>Holds the memory for a transaction's comparisons and operations until the request ends. A gRPC call is charged before it is decoded.</summary>
-    /// <param name="parts">The number of comparisons and operations.</param>
+    /// <summary>Holds the memory for the parts of a JSON request until it ends. A gRPC call is charged before it is decoded.</summary>
+    /// <param name="parts">The number of a transaction's comparisons and operations, or of a stream's messages.</param>
     /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
     public void HoldParts(HttpContext? context, int parts)
     {
@@ -137,6 +137,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         RangeResponse { Kvs: { } items } => SizeOf(items),
         DeleteRangeResponse { PrevKvs: { } items } => SizeOf(items),
         PutResponse { PrevKv: { } item } => item.Key.Length + item.Value.Length,
+        LeaderResponse { Kv: { } item } => item.Key.Length + item.Value.Length,
         TxnResponse { Responses: { } parts } => parts.Sum(
             part => SizeOf(part.ResponseRange) + SizeOf(part.ResponseDeleteRange) + SizeOf(part.ResponsePut) + SizeOf(part.ResponseTxn)),
         LeaseTimeToLiveResponse { Keys: { } keys } => keys.Sum(key => (long)key.Length + sizeof(long)),

@@ -56,7 +56,11 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
             DiffQuery query = new(
                 KeyQuery.RangeOf(target), From.Of(target)!, To.Of(target), (int?)Limit.Of(target) ?? MaxLimit, KeysOnly.IsSet(target), cursor);
             (DiffPage? page, long from, long to, Problem? problem) = await history.DiffAsync(context.ScanCall(), read, query);
-            problem ??= await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page!.LongestBytes));
+            if (problem is null && page!.LongestBytes > ResponseMemoryLimiter.ChunkBytes)
+            {
+                problem = await store.Responses.HoldAsync(context, page.LongestBytes);
+            }
+
             if (problem is null)
             {
                 await WriteDiffAsync(context.Response, target, read.Reader!, page!, (from, to));
@@ -70,7 +74,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     private async ValueTask<Problem?> PreviewAsync(HttpContext context, ApiRequest request)
     {
         RequestTarget target = request.Target;
-        return KeyQuery.Preview.Check(target) ?? Require(target, Prefix) ?? Require(target, To) ?? context.CheckSendBuffer()
+        return KeyQuery.Preview.Check(target) ?? Require(target, Prefix) ?? Require(target, To)
+            ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
             ?? Respond(context, await history.PreviewAsync(context.ScanCall(), Prefix.Of(target), To.Of(target)!));
     }
 
@@ -121,7 +126,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         }
 
         using ReadOutcome read = await store.ScanAsync(request.Call, KeyQuery.ConstraintsOf(request.Target) with { At = null, IsInspection = true });
-        return KvReadHandler.SetStaleness(context.Response, read) ?? context.CheckSendBuffer() ?? await respond(read);
+        return KvReadHandler.SetStaleness(context.Response, read) ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
+            ?? await respond(read);
     }
 
     /// <summary>Writes a <see cref="DiffResponse"/>, with one value in memory at a time.</summary>

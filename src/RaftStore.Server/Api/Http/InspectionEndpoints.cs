@@ -122,7 +122,7 @@ internal sealed class InspectionEndpoints(
         }
 
         using ReadOutcome read = await store.ScanAsync(request.Call, KeyQuery.ConstraintsOf(request.Target) with { IsInspection = true });
-        return KvReadHandler.SetStaleness(context.Response, read) ?? context.CheckSendBuffer()
+        return KvReadHandler.SetStaleness(context.Response, read) ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
             ?? await respond(Parameters.Prefix.Of(request.Target) ?? [], read);
     }
 }

@@ -78,11 +78,6 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             return await CountAsync(context, items, revision);
         }
 
-        if (context.CheckSendBuffer() is { } unread)
-        {
-            return unread;
-        }
-
         return await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
     }
 
@@ -121,7 +116,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, long revision, ulong digest)
     {
         PageBounds page = await items.MeasureAsync(context, MaxPageBytes);
-        if (await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page.LongestBytes)) is { } refused)
+        if (await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page.LongestBytes, page.Items)) is { } refused)
         {
             return refused;
         }
@@ -144,7 +139,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     {
         bool isHead = HttpMethods.IsHead(context.Request.Method);
         PageBounds all = await items.MeasureAsync(context);
-        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(all.LongestBytes)) is { } refused)
+        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(all.LongestBytes, all.Items)) is { } refused)
         {
             return refused;
         }

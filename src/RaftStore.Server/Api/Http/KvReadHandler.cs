@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Kv.History;
 using RaftStore.Node;
@@ -48,8 +49,11 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         {
             // Move to the thread pool, because copying and sending a long value would block the I/O thread or the event loop.
             await context.NextTimeSlice();
-            Problem? overloaded = context.CheckSendBuffer();
-            overloaded ??= await store.Responses.HoldAsync(context, valueBytes);
+        }
+
+        if (valueBytes > MemoryBudget.FreeBytes)
+        {
+            Problem? overloaded = await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(valueBytes, items: 1));
             if (overloaded is not null)
             {
                 return overloaded;
@@ -86,13 +90,13 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         return read.Problem;
     }
 
-    /// <summary>Looks up the key. If the value is longer than <see cref="SliceBytes"/>, the returned item omits the value.</summary>
+    /// <summary>Looks up the key. If the value is longer than <see cref="MemoryBudget.FreeBytes"/>, the returned item omits the value.</summary>
     /// <returns>The error to respond with, or null if <paramref name="item"/> was found.</returns>
     private static Problem? Find(
         KvRequest request, KvReader reader, long revision, EntityTag match, out KvItem item, out int valueBytes, out Attribution attribution)
     {
         KvView view = reader.View;
-        bool exists = reader.TryGet(request.Key.Span, revision, SliceBytes, out item, out valueBytes, out attribution);
+        bool exists = reader.TryGet(request.Key.Span, revision, MemoryBudget.FreeBytes, out item, out valueBytes, out attribution);
         if (match.IsGiven && !match.Matches(item.ModRevision))
         {
             return new Problem(ProblemType.ConditionFailed, exists ? $"The key is at mod revision {item.ModRevision}." : "The key does not exist.")

@@ -46,11 +46,6 @@ internal sealed class DashboardFiles(CommonHeaders common)
             return new Problem(ProblemType.NotFound, "The dashboard has no such file. It begins at /ui/.");
         }
 
-        if (context.CheckSendBuffer() is { } overloaded)
-        {
-            return overloaded;
-        }
-
         HttpResponse response = context.Response;
         IHeaderDictionary headers = response.Headers;
         common.Apply(response);

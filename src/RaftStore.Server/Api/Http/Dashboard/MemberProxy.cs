@@ -68,7 +68,7 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
         }
 
         using BodyBuffer body = new();
-        if ((Parameter.CheckQuery(request.Target, []) ?? context.CheckSendBuffer()
+        if ((Parameter.CheckQuery(request.Target, [])
             ?? (HttpMethods.IsPost(method) ? await bodies.ReadJsonAsync(context, request.Policy, body) : null)) is { } refused)
         {
             return refused;

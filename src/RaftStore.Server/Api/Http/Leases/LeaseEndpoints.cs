@@ -199,7 +199,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     {
         long responseBytes = 0;
         bool isLong = itemBytes.Any(bytes => (responseBytes += bytes) > ResponseMemoryLimiter.ChunkBytes);
-        return isLong ? context.CheckSendBuffer() ?? store.Responses.HoldOrRefuse(context, Math.Min(keptBytes, store.Responses.MaxPermitBytes)) : null;
+        return isLong ? store.Responses.HoldOrRefuse(context, Math.Min(keptBytes, store.Responses.MaxPermitBytes)) : null;
     }
 
     private PipeWriter Begin(HttpResponse response, KvView view)

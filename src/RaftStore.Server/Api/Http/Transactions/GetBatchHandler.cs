@@ -48,7 +48,7 @@ internal sealed class GetBatchHandler(KvService store, CommonHeaders common)
     /// <returns>Whether the request is finished, and if so its error or null. If it is not finished, nothing has been written.</returns>
     public async ValueTask<(bool IsFinished, Problem? Problem)> TryHandleAsync(HttpContext context, ApiRequest request, List<ReadOnlyMemory<byte>> keys)
     {
-        if (request.Guard?.Lock is not null || context.CheckSendBuffer() is not null)
+        if (request.Guard?.Lock is not null)
         {
             return default;
         }

@@ -44,10 +44,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         }
 
         KvTransaction transaction = null!;
-
-        // A transaction's response may be long, so refuse a client that already has too many unread responses. Refuse the client now, before the transaction
-        // writes anything.
-        if ((invalid ?? TransactionParser.Parse(body, out transaction) ?? context.CheckSendBuffer()) is { } refusedBefore)
+        if ((invalid ?? TransactionParser.Parse(body, out transaction)) is { } refusedBefore)
         {
             return refusedBefore;
         }
@@ -67,21 +64,22 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         return null;
     }
 
-    /// <summary>The length of the longest item in a result's deferred reads, in bytes.</summary>
-    private static async ValueTask<int> LongestItemAsync(HttpContext context, KvResult result, KvReader reader)
+    /// <summary>The memory for sending a result's deferred reads, one after the other.</summary>
+    private static async ValueTask<long> BytesToSendAsync(HttpContext context, KvResult result, KvReader reader)
     {
         if (result.Deferred is { } query)
         {
-            return (await reader.Read(query).MeasureAsync(context)).LongestBytes;
+            PageBounds items = await reader.Read(query).MeasureAsync(context);
+            return ResponseMemoryLimiter.BytesFor(items.LongestBytes, items.Items);
         }
 
-        int longest = 0;
+        long bytes = 0;
         foreach (KvResult part in result.Parts)
         {
-            longest = Math.Max(longest, await LongestItemAsync(context, part, reader));
+            bytes = Math.Max(bytes, await BytesToSendAsync(context, part, reader));
         }
 
-        return longest;
+        return bytes;
     }
 
     /// <summary>Reserves the memory for the response before the response begins.</summary>
@@ -94,8 +92,8 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
             problem = heldBytes > ResponseMemoryLimiter.ChunkBytes ? store.Responses.HoldOrRefuse(context, heldBytes) : null;
             if (problem is null && outcome.Reader is { } reader)
             {
-                int longest = await LongestItemAsync(context, outcome.Result, reader);
-                problem = await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(longest));
+                long bytes = await BytesToSendAsync(context, outcome.Result, reader);
+                problem = await store.Responses.HoldAsync(context, bytes);
             }
         }
         catch (RevisionCompactedException lost)

@@ -26,7 +26,6 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
     private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         Problem? refused = Parse(context.Request.Headers, request.Target, out WatchQuery? query, out long? after, out TimeSpan progress);
-        refused ??= context.CheckSendBuffer();
         if (refused is not null)
         {
             return ValueTask.FromResult<Problem?>(refused);
