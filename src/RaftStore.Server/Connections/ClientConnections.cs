@@ -26,12 +26,14 @@ internal sealed class ClientConnections
     private readonly ILogger _log;
     private readonly int _maxByFiles;
     private readonly ConnectionLimiter _metricsLimiter;
+    private readonly NewStreamPacer _pacer;
 
     /// <summary>Derives the limits from the settings, the memory, and the number of files that the process may open.</summary>
     public ClientConnections(NodeService node, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
     {
         (_node, _clients, _settings, _log) = (node, clients, settings, loggers.CreateLogger("RaftStore.Http"));
         MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / MemoryBytesPerStream, 512, 16 << 10);
+        _pacer = new NewStreamPacer(MaxStreams);
         _maxByFiles = OpenFileLimit.MaxConnections(settings.MaxConnections, OpenFileLimit.Count(), OpenFileLimit.Limits());
 
         // Kestrel's connection limit applies to each --listen address separately. Use one limit for all addresses instead, because they share the process's
@@ -127,7 +129,7 @@ internal sealed class ClientConnections
     private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         connection.Features.GetRequiredFeature<PendingConnection>().Dispose();
-        Http2FrameCountingReader.Attach(connection, MaxStreams, _log);
+        Http2FrameCountingReader.Attach(connection, MaxStreams, _pacer, _log);
         return next(connection);
     }
 

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Counts the frames of an HTTP/2 connection, and closes the connection if they exceed the <see cref="Http2FrameRateLimiter"/>.</summary>
 internal sealed class Http2FrameCountingReader(
-    ConnectionContext connection, IDuplexPipe transport, ClientPipeWriter output, Http2FrameRateLimiter budget, ILogger log)
+    ConnectionContext connection, IDuplexPipe transport, ClientPipeWriter output, Http2FrameRateLimiter budget, NewStreamPacer pacer, ILogger log)
     : PipeReader, IDuplexPipe
 {
     /// <summary>How long reading pauses before a flooding connection is closed.</summary>
@@ -19,6 +19,7 @@ internal sealed class Http2FrameCountingReader(
 
     private ReadOnlySequence<byte> _read;
     private bool _isOverBudget;
+    private bool _isInBurst;
 
     /// <inheritdoc/>
     public PipeReader Input => this;
@@ -28,13 +29,13 @@ internal sealed class Http2FrameCountingReader(
 
     /// <summary>Inserts a frame-counting reader in front of Kestrel if the connection uses HTTP/2.</summary>
     /// <param name="maxStreams">How many streams the connection may have open.</param>
-    public static void Attach(ConnectionContext connection, int maxStreams, ILogger log)
+    public static void Attach(ConnectionContext connection, int maxStreams, NewStreamPacer pacer, ILogger log)
     {
         if (Http2Detection.IsHttp2(connection))
         {
             Http2FrameRateLimiter budget = new(maxStreams);
             connection.Transport = new Http2FrameCountingReader(
-                connection, connection.Transport, connection.Features.GetRequiredFeature<ClientPipeWriter>(), budget, log);
+                connection, connection.Transport, connection.Features.GetRequiredFeature<ClientPipeWriter>(), budget, pacer, log);
             MeteredMemoryPool.Attach(connection);
             connection.Features.Set(budget);
             connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
@@ -50,7 +51,16 @@ internal sealed class Http2FrameCountingReader(
             await CloseIfFloodAsync(cancellationToken);
         }
 
-        ReadResult result = await transport.Input.ReadAsync(cancellationToken);
+        ValueTask<ReadResult> reading = transport.Input.ReadAsync(cancellationToken);
+        if (reading.IsCompleted && budget.HasNewStreams)
+        {
+            // Go to the end of the thread pool's common queue, behind those streams.
+            await Task.Yield();
+        }
+
+        EndBurst();
+        ReadResult result = await reading;
+        result = Pace(result);
         _read = result.Buffer;
         return result;
     }
@@ -78,10 +88,40 @@ internal sealed class Http2FrameCountingReader(
     public override void CancelPendingRead() => transport.Input.CancelPendingRead();
 
     /// <inheritdoc/>
-    public override void Complete(Exception? exception = null) => transport.Input.Complete(exception);
+    public override void Complete(Exception? exception = null)
+    {
+        EndBurst();
+        transport.Input.Complete(exception);
+    }
 
     /// <inheritdoc/>
-    public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
+    public override ValueTask CompleteAsync(Exception? exception = null)
+    {
+        EndBurst();
+        return transport.Input.CompleteAsync(exception);
+    }
+
+    /// <summary>Leaves the streams that must not begin yet to the next read.</summary>
+    private ReadResult Pace(ReadResult read)
+    {
+        if (budget.LengthOfStreams(read.Buffer, NewStreamPacer.MinStreams) == read.Buffer.Length)
+        {
+            return read;
+        }
+
+        _isInBurst = true;
+        long length = budget.LengthOfStreams(read.Buffer, pacer.BeginBurst());
+        return new ReadResult(read.Buffer.Slice(0, length), read.IsCanceled, isCompleted: false);
+    }
+
+    private void EndBurst()
+    {
+        if (_isInBurst)
+        {
+            _isInBurst = false;
+            pacer.EndBurst();
+        }
+    }
 
     /// <summary>Pauses reading, then closes the connection if it still exceeds the frame rate limit. While reading is paused, the server has time to admit a
     /// gRPC call that has already arrived. Once the server has admitted a gRPC call on the connection, stream resets no longer count against the frame rate

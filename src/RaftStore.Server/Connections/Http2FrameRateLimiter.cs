@@ -66,6 +66,9 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
     /// <remarks>The rate limit is high enough for a client to open all of its allowed streams at once.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
+    /// <summary>True if the last bytes have opened a stream.</summary>
+    public bool HasNewStreams => _lastStream > _lastStreamBeforeRead;
+
     /// <summary>Records a valid request. Kestrel does not report malformed streams. Every new stream counts against the rate limit until this method reports
     /// that its request is valid. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
@@ -97,6 +100,36 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
         }
 
         return !IsFlood;
+    }
+
+    /// <summary>Looks ahead in the bytes that <see cref="TryTake"/> will get next.</summary>
+    /// <param name="streams">At least 1.</param>
+    /// <returns>The length of the longest prefix that opens at most this many streams.</returns>
+    public long LengthOfStreams(in ReadOnlySequence<byte> read, int streams)
+    {
+        SequenceReader<byte> reader = new(read);
+        Span<byte> header = stackalloc byte[HeaderBytes];
+        _header.CopyTo(header);
+        int knownBytes = _headerBytes;
+        long skipBytes = _skipBytes;
+        while (skipBytes < reader.Remaining)
+        {
+            reader.Advance(skipBytes);
+            if (!reader.TryCopyTo(header[knownBytes..]))
+            {
+                break;
+            }
+
+            if ((FrameType)header[3] == FrameType.Headers && --streams < 0)
+            {
+                return reader.Consumed;
+            }
+
+            skipBytes = HeaderBytes - knownBytes + (BinaryPrimitives.ReadUInt32BigEndian(header) >> 8);
+            knownBytes = 0;
+        }
+
+        return read.Length;
     }
 
     private bool TryReadHeader(ref SequenceReader<byte> reader)
