@@ -62,5 +62,6 @@ public class QuotaBenchmarks
 
     private static byte[] PrefixOf(int tenant) => Encoding.ASCII.GetBytes($"tenants/{tenant:D4}/");
 
-    private void Apply(ReadOnlyMemory<byte> command) => _store.Apply(++_index, _index, command.Span);
+    // Cluster time passes so quickly that no tenant is slowed for its history.
+    private void Apply(ReadOnlyMemory<byte> command) => _store.Apply(++_index, 2 * _index, command.Span);
 }

@@ -13,6 +13,7 @@ namespace RaftStore.Backup;
 /// from REVISION
 /// backup FILE          any number of these lines
 /// last FILE            at most one
+/// index NUMBER         the log index of the last file
 /// lost FILE            any number
 /// repaired FILE        any number
 /// sha256 HEX           of all bytes before this line
@@ -39,6 +40,9 @@ public sealed record BackupManifest(ClusterId Cluster)
     /// <summary>The newest file of changes, or null. Each such file names the one before it.</summary>
     public ArchiveFile? Last { get; init; }
 
+    /// <summary>The log index up to which <see cref="Last"/> has the users and settings, whose changes create no revision; 0 without that file.</summary>
+    public long LastIndex { get => Last is null ? 0 : field; init; }
+
     /// <summary>The files that were found missing or damaged, and that the cluster has not made up for yet.</summary>
     public ImmutableSortedSet<ArchiveFile> Lost { get; init; } = None;
 
@@ -55,8 +59,17 @@ public sealed record BackupManifest(ClusterId Cluster)
     public bool Keeps(ArchiveFile file) => file.After is null ? Backups.Contains(file) : file.Revision >= FirstRevision;
 
     /// <summary>Adds a file that has been written and read back.</summary>
-    public BackupManifest With(ArchiveFile file) => file.After is null ? this with { Backups = Backups.Add(file) }
-        : this with { Last = Last?.Revision > file.Revision ? Last : file };
+    /// <param name="file">A backup, or a file of changes.</param>
+    /// <param name="index">The log index of a file of changes.</param>
+    public BackupManifest With(ArchiveFile file, long index = 0)
+    {
+        if (file.After is null)
+        {
+            return this with { Backups = Backups.Add(file) };
+        }
+
+        return Last?.Revision > file.Revision || LastIndex > index ? this : this with { Last = file, LastIndex = index };
+    }
 
     /// <summary>Takes back a file that was lost, and can be read again.</summary>
     public BackupManifest WithRecovered(ArchiveFile file) => (file.After is null ? With(file) : this) with { Repaired = Repaired.Remove(file) };
@@ -83,11 +96,17 @@ public sealed record BackupManifest(ClusterId Cluster)
     };
 
     /// <summary>Adds what a node knew earlier. The manifest has no lock, so a slow node may overwrite it with an older one.</summary>
-    public BackupManifest Merge(BackupManifest earlier) => (this with
+    public BackupManifest Merge(BackupManifest earlier)
     {
-        Backups = Backups.Union(earlier.Backups.Where(backup => ArchiveFile.ByName.Compare(backup, Backups.Max) > 0 && !Repaired.Contains(backup))),
-        Last = earlier.Last is { } last && last.Revision > (Last?.Revision ?? 0) && Keeps(last) && !Repaired.Contains(last) ? last : Last,
-    }).WithLost(earlier.Lost);
+        IEnumerable<ArchiveFile> newer = earlier.Backups.Where(backup => ArchiveFile.ByName.Compare(backup, Backups.Max) > 0 && !Repaired.Contains(backup));
+        BackupManifest merged = this with { Backups = Backups.Union(newer) };
+        if (earlier.Last is { } last && (last.Revision > (Last?.Revision ?? 0) || earlier.LastIndex > LastIndex) && Keeps(last) && !Repaired.Contains(last))
+        {
+            merged = merged.With(last, earlier.LastIndex);
+        }
+
+        return merged.WithLost(earlier.Lost);
+    }
 
     /// <summary>Leaves out the backups that the retention rules do not select, and the changes that only those need.</summary>
     /// <param name="verified">A backup that is always kept. If the manifest lacks it, or if files are lost, nothing is left out.</param>
@@ -130,6 +149,7 @@ public sealed record BackupManifest(ClusterId Cluster)
             FirstRevision = first,
             Backups = Files("backup"),
             Last = Files("last").Max,
+            LastIndex = Digits.TryParse(lines["index"].FirstOrDefault(), out long index) ? index : 0,
             Lost = Files("lost"),
             Repaired = Files("repaired"),
         };
@@ -142,7 +162,8 @@ public sealed record BackupManifest(ClusterId Cluster)
         IEnumerable<string> lines =
         [
             FirstLine, $"members {Members}", FormattableString.Invariant($"from {FirstRevision}"),
-            .. Backups.Select(file => $"backup {file.Name}"), .. Last is null ? Array.Empty<string>() : [$"last {Last.Name}"],
+            .. Backups.Select(file => $"backup {file.Name}"),
+            .. Last is null ? Array.Empty<string>() : [$"last {Last.Name}", FormattableString.Invariant($"index {LastIndex}")],
             .. Lost.Select(file => $"lost {file.Name}"), .. Repaired.Select(file => $"repaired {file.Name}"),
         ];
         byte[] text = Encoding.UTF8.GetBytes(string.Concat(lines.Select(line => line + "\n")));

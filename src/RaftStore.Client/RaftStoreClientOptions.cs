@@ -1,5 +1,6 @@
 using System.Net.Security;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Primitives;
 
 namespace RaftStore.Client;
 
@@ -41,6 +42,9 @@ public sealed class RaftStoreClientOptions
     /// <summary>Reads the options again when a node refuses a request; null if they never change. The client takes only the user, the password and the token
     /// from the result, and only if one of the endpoints is still the same. <c>AddRaftStoreClient</c> sets this property to read the configuration.</summary>
     public Func<RaftStoreClientOptions>? ReloadOptions { get; set; }
+
+    /// <summary>Returns a token that tells when <see cref="ReloadOptions"/> may give other options; null without a host's configuration.</summary>
+    internal Func<IChangeToken?>? WatchConfiguration { get; set; }
 
     /// <summary>Supplies the credentials before the first call, and again whenever a node refuses them. Concurrent requests share one call to the credential
     /// provider.</summary>

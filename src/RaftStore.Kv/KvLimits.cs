@@ -28,6 +28,10 @@ public sealed record KvLimits
     /// <summary>The largest quota that fits in every voter's memory, in bytes; <see cref="None"/> until a leader has set it.</summary>
     public long MemoryQuotaBytes { get; init; } = None;
 
+    /// <summary>About the size at which the leader compacts history for the voters' disks or their own quotas, in bytes; <see cref="None"/> until a leader has
+    /// set it. It only decides how fast a prefix with a quota may add history.</summary>
+    public long SpaceQuotaBytes { get; init; } = None;
+
     /// <summary>The active quota: the lower of the operator's quota and the memory quota, or 8 GiB while neither is set.</summary>
     public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : FallbackQuotaBytes;
 

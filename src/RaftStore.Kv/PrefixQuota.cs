@@ -14,8 +14,9 @@ namespace RaftStore.Kv;
 ///  8  i64  the limit on keys
 /// 16  i64  bytes used
 /// 24  i64  keys used
-/// 32  u32  bytes of the prefix
-/// 36  the prefix
+/// 32  i64  the history debt
+/// 40  u32  bytes of the prefix
+/// 44  the prefix
 /// </code>
 /// </remarks>
 public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, long MaxKeys, long UsedBytes = 0, long UsedKeys = 0)
@@ -26,7 +27,10 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <summary>The longest prefix, in bytes. Even with the maximum number of quotas, the prefixes total at most 1 MiB.</summary>
     public const int MaxPrefixBytes = 256;
 
-    private const int HeaderBytes = 36;
+    private const int HeaderBytes = 44;
+
+    /// <summary>The bytes of history that the prefix has added, and that time has not paid off yet (ADR 51).</summary>
+    public long DebtBytes { get; init; }
 
     /// <summary>How many writes the quota has refused since this node loaded its state. This counter is not replicated.</summary>
     public long Refusals { get; init; }
@@ -47,7 +51,8 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <summary>False if the quota limits nothing.</summary>
     internal bool HasLimit => MaxBytes != KvLimits.None || MaxKeys != KvLimits.None;
 
-    internal bool IsValid => Prefix.Length <= MaxPrefixBytes && IsNumber(MaxBytes) && IsNumber(MaxKeys) && IsNumber(UsedBytes) && IsNumber(UsedKeys);
+    internal bool IsValid =>
+        Prefix.Length <= MaxPrefixBytes && IsNumber(MaxBytes) && IsNumber(MaxKeys) && IsNumber(UsedBytes) && IsNumber(UsedKeys) && IsNumber(DebtBytes);
 
     internal int EncodedBytes => HeaderBytes + Prefix.Length;
 
@@ -55,7 +60,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <returns>Null if the bytes are not a quota.</returns>
     internal static PrefixQuota? Read(ref ReadOnlySpan<byte> source)
     {
-        long length = source.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(source[32..]);
+        long length = source.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(source[40..]);
         if (length > Math.Min(MaxPrefixBytes, source.Length - HeaderBytes))
         {
             return null;
@@ -66,7 +71,10 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
             MaxBytes: source.FieldAt(0),
             MaxKeys: source.FieldAt(1),
             UsedBytes: source.FieldAt(2),
-            UsedKeys: source.FieldAt(3));
+            UsedKeys: source.FieldAt(3))
+        {
+            DebtBytes = source.FieldAt(4),
+        };
         source = source[quota.EncodedBytes..];
         return quota.IsValid && quota.HasLimit ? quota : null;
     }
@@ -74,8 +82,8 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <summary>Writes <see cref="EncodedBytes"/> bytes.</summary>
     internal void Write(Span<byte> target)
     {
-        target.WriteFields(MaxBytes, MaxKeys, UsedBytes, UsedKeys);
-        BinaryPrimitives.WriteInt32LittleEndian(target[32..], Prefix.Length);
+        target.WriteFields(MaxBytes, MaxKeys, UsedBytes, UsedKeys, DebtBytes);
+        BinaryPrimitives.WriteInt32LittleEndian(target[40..], Prefix.Length);
         Prefix.Span.CopyTo(target[HeaderBytes..]);
     }
 

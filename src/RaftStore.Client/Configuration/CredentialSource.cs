@@ -1,7 +1,10 @@
+using Microsoft.Extensions.Primitives;
+
 namespace RaftStore.Client;
 
 /// <summary>The client's credentials. When a node refuses them, they are read again from where they came: the credential provider, files or the
-/// configuration. Until then the old ones stay in use, so a new password may be distributed before the cluster knows it.</summary>
+/// configuration. Until then the old ones stay in use, so a new password may be distributed before the cluster knows it. But if the host's configuration
+/// changes to another account, that is tried at once: a write whose outcome is unknown cannot change its account any more.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class CredentialSource(ClientContext context)
 {
@@ -14,6 +17,10 @@ internal sealed class CredentialSource(ClientContext context)
     private volatile bool _areRefused;
     private TimeSpan _readAt = TimeSpan.MinValue;
     private string? _loggedError;
+    private volatile IChangeToken? _configurationChange = context.Options.WatchConfiguration?.Invoke();
+
+    // The credentials from before a change of the configuration, until a node has accepted or refused the new ones.
+    private volatile RaftStoreCredentials? _fallback;
 
     /// <summary>True from a refusal of credentials that once worked and can be renewed, until a node accepts the credentials again.</summary>
     public bool AwaitsRenewal => _areRefused;
@@ -28,6 +35,11 @@ internal sealed class CredentialSource(ClientContext context)
     /// <param name="refused">The credentials that a node has just refused, if any. This method then fetches new credentials.</param>
     public Task<RaftStoreCredentials?> GetAsync(Task<RaftStoreCredentials?>? refused = null)
     {
+        if (_configurationChange is { HasChanged: true } && _options.CredentialProvider is null)
+        {
+            FollowConfiguration();
+        }
+
         if (_current is { IsCompletedSuccessfully: true } known && (known != refused || _options.CredentialProvider is null))
         {
             return known;
@@ -60,8 +72,15 @@ internal sealed class CredentialSource(ClientContext context)
                 RaftStoreCredentials? read = TryRead() ?? old;
                 bool hasNewFiles = PemFiles.Of(_options.Tls)?.Reload(context.Log) == true;
 
+                if (refusal.Status == 401 && read?.Authorization == old?.Authorization)
+                {
+                    // The cluster may not know the configured account yet.
+                    read = _fallback ?? read;
+                }
+
                 // A new password gives the same user no more permissions, and the cluster may not know it yet.
-                if (read?.Authorization != old?.Authorization && (refusal.Status == 401 || read?.User is null || read.User != old?.User))
+                _fallback = null;
+                if (IsOtherAccount(read, old) || (refusal.Status == 401 && read?.Authorization != old?.Authorization))
                 {
                     ClientLog.Reloaded(context.Log, "the credentials");
                     _current = Task.FromResult(read);
@@ -87,6 +106,11 @@ internal sealed class CredentialSource(ClientContext context)
             return;
         }
 
+        if (_fallback is not null && call.Credentials == _current && response.IsConclusive)
+        {
+            _fallback = null;
+        }
+
         if (response.Status == 401 && _wereAccepted && CanRenew)
         {
             if (!_areRefused)
@@ -99,6 +123,29 @@ internal sealed class CredentialSource(ClientContext context)
         else if ((_areRefused || !_wereAccepted) && response.IsConclusive)
         {
             (_wereAccepted, _areRefused) = (true, false);
+        }
+    }
+
+    private static bool IsOtherAccount(RaftStoreCredentials? read, RaftStoreCredentials? old) =>
+        read?.Authorization != old?.Authorization && (read?.User is null || read.User != old?.User);
+
+    private void FollowConfiguration()
+    {
+        lock (_gate)
+        {
+            if (_configurationChange is not { HasChanged: true })
+            {
+                return;
+            }
+
+            _configurationChange = _options.WatchConfiguration!();
+            RaftStoreCredentials? old = _current!.Result;
+            if (TryRead() is { } read && IsOtherAccount(read, old))
+            {
+                ClientLog.Reloaded(context.Log, "the credentials");
+                _current = Task.FromResult<RaftStoreCredentials?>(read);
+                _fallback ??= old;
+            }
         }
     }
 

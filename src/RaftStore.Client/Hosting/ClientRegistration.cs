@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -83,6 +84,8 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
             provider.GetServices<IConfigureOptions<RaftStoreClientOptions>>(), provider.GetServices<IPostConfigureOptions<RaftStoreClientOptions>>());
         RaftStoreClientOptions options = OptionsOf(provider).Clone();
         options.ReloadOptions ??= () => factory.Create(OptionsName);
+        IConfiguration? configuration = provider.GetService<IConfiguration>();
+        options.WatchConfiguration = () => configuration?.GetReloadToken();
         return new RaftStoreClient(options);
     }
 

@@ -11,10 +11,6 @@ public static class ChangeArchiveWriter
     /// <summary>Bytes to copy under the read lock at a time: about a hundred changes.</summary>
     private const int BatchBytes = 16 << 10;
 
-    /// <summary>A hash of what a list holds besides the changes of keys: the settings, the users, the rules version, the limits of quotas and the leaders'
-    /// clocks. All of them can change without creating a revision.</summary>
-    public static UInt128 HashOfTables(KvView view) => ChangeArchiveFormat.HashOfTables(view.Summary.Tables) ^ view.Table<ClockView>().History.Hash;
-
     /// <summary>Writes all changes after a revision, up to the reader's revision. Runs lazily, and yields the number of bytes written in each step.</summary>
     /// <param name="after">The revision after which to start. This revision must be at least <see cref="KvReader.FirstChange"/> minus 1, and at most the
     /// reader's revision.</param>

@@ -75,6 +75,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             }
 
             Exceeded = quotas.Exceeded;
+            Status = quotas.Status;
         }
 
         if (meter.IsExceeded)
@@ -83,7 +84,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         }
         else if (Status == KvStatus.Done)
         {
-            Status = Exceeded is null ? CheckWrites() : KvStatus.PrefixQuotaReached;
+            Status = CheckWrites();
         }
     }
 

@@ -19,10 +19,19 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
     /// <summary>After <see cref="Check"/>: the quota that the transaction would exceed, or null.</summary>
     internal PrefixQuota? Exceeded { get; private set; }
 
+    /// <summary>After <see cref="Check"/>: why <see cref="Exceeded"/> refuses the transaction, or <see cref="KvStatus.Done"/>.</summary>
+    internal KvStatus Status { get; private set; }
+
     /// <summary>Checks the chosen branch lazily, one step per yield. Deleted keys are measured only if the puts alone would exceed a quota.</summary>
     internal IEnumerable Check(TransactionBranch branch)
     {
         Add(branch);
+        if (Exceeded is not null)
+        {
+            Status = KvStatus.PrefixThrottled;
+            yield break;
+        }
+
         RangeSet deleted = new(_deletes);
         foreach ((QuotaTable.QuotaUsageMeter meter, QuotaUsageDelta ofPuts) in GrowthOfPuts(deleted))
         {
@@ -56,6 +65,7 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
             if (!meter.Allows(growth))
             {
                 Exceeded = state.Quotas.Refuse(meter);
+                Status = KvStatus.PrefixQuotaReached;
                 yield break;
             }
         }
@@ -89,6 +99,8 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
             }
             else if (CommandLayout.TryRead(command.Span, out PutCommand put) && state.Quotas.Innermost(put.Key) is not null)
             {
+                // A put adds history even if a later operation deletes its key.
+                Exceeded ??= state.Throttle.Check(put.Key);
                 int bytesBefore = state.Versions.Find(put.Key, branch.LikelyLeaves?[i]).Live?.StoredBytes ?? 0;
                 KeySizeChange written = new(PutCommand.KeyOf(command), bytesBefore, put.BytesAfter(bytesBefore));
                 _puts.Remove(written);

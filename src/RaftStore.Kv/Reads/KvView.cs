@@ -10,13 +10,14 @@ namespace RaftStore.Kv.Reads;
 /// key or value in memory. Keys and values are read through a <see cref="KvReader"/>.</summary>
 public sealed class KvView
 {
-    internal KvView(KvState state, ReaderRegistry readers, StateHash[] recordedHashes, TableChange[] tableChanges)
+    internal KvView(KvState state, ReaderRegistry readers, StateHash[] recordedHashes, TableChangeLog tableChanges)
     {
         Versions = state.Versions;
         Readers = readers;
         Summary = state.Summarize();
         RecordedHashes = recordedHashes;
-        TableChanges = tableChanges;
+        TableChanges = tableChanges.Changes;
+        TablesIndex = tableChanges.LastIndex;
         ChangeCount = state.Versions.Events.End;
         KeyCount = state.Totals.LiveKeys;
         Locks = state.Locks;
@@ -84,6 +85,10 @@ public sealed class KvView
 
     /// <summary>The latest revision that was compacted because history lacked space; 0 if none was since the store was loaded. Not replicated.</summary>
     public long EvictedRevision { get; }
+
+    /// <summary>No entry after this index has changed what backups archive besides keys: the settings, the users, the rules version, the limits of quotas and
+    /// the leaders' clocks. None of them creates a revision. This value is not replicated.</summary>
+    public long TablesIndex { get; }
 
     /// <summary>True if readers can still list the changes made at <see cref="StateSummary.DroppedRevision"/>.</summary>
     internal bool HasDroppedRevision { get; }

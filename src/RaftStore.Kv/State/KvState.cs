@@ -78,6 +78,7 @@ internal sealed class KvState
         Results = Tables.Get<IdempotencyTable>();
         Auth = Tables.Get<AuthTable>();
         Quotas = Tables.Get<QuotaTable>();
+        Throttle = new HistoryThrottle(this);
         Clock = Tables.Get<ClockTable>();
         _settings.Limits = limits;
         _rules.Version = RulesVersion.Latest;
@@ -103,6 +104,8 @@ internal sealed class KvState
 
     /// <summary>The quotas of prefixes. This class updates each quota's usage whenever a key changes, but the commands enforce the limits.</summary>
     internal QuotaTable Quotas { get; }
+
+    internal HistoryThrottle Throttle { get; }
 
     /// <summary>The time of day, as the leaders gave it.</summary>
     internal ClockTable Clock { get; }
@@ -221,6 +224,7 @@ internal sealed class KvState
             KvInvariant.Broken($"entry {index} has cluster time {clusterTimeMs} ms, but the entry before it has {ClusterTimeMs} ms");
         }
 
+        Throttle.Advance(ClusterTimeMs, clusterTimeMs);
         long elapsedMs = clusterTimeMs - ClusterTimeMs;
         AppliedIndex = index;
         ClusterTimeMs = clusterTimeMs;
@@ -379,10 +383,11 @@ internal sealed class KvState
         VersionMetadata stamp = new(createRevision, Revision, number, lease, ClusterTimeMs, _changes, Attribution);
         KeyVersion version = Versions.Append(was, key, value, stamp);
         int replacedBytes = was.Live?.StoredBytes ?? 0;
+        long historyBytesBefore = HistoryBytes;
         _totals.Add(version.AsSpan(), replacedBytes, value);
         if (Quotas.Count > 0)
         {
-            Quotas.Charge(version.Key, QuotaUsageDelta.Of(replacedBytes, key.Length + value.Length));
+            Quotas.Charge(version.Key, QuotaUsageDelta.Of(replacedBytes, key.Length + value.Length), HistoryBytes - historyBytesBefore);
         }
 
         // Count the key as new if its tombstone was already dropped from history, even if that tombstone is still in memory.

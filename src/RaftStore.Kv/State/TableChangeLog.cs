@@ -16,6 +16,10 @@ internal sealed class TableChangeLog(KvState state)
     internal const int MaxChanges = 1024;
 
     private (AuthView, KvLimits, RulesVersion, long) _tables = TablesOf(state);
+    private ClockHistory _clocks = state.Clock.History;
+
+    /// <inheritdoc cref="Reads.KvView.TablesIndex"/>
+    internal long LastIndex { get; private set; } = state.AppliedIndex;
 
     /// <summary>The recent changes, oldest first. The first element stands for all changes up to its index, which are not known one by one.</summary>
     internal TableChange[] Changes { get; private set; } = [PositionOf(state)];
@@ -32,6 +36,13 @@ internal sealed class TableChangeLog(KvState state)
         {
             _tables = TablesOf(state);
             Changes = [.. Changes.AsSpan(Changes.Length == MaxChanges ? 1 : 0), PositionOf(state)];
+            LastIndex = state.AppliedIndex;
+        }
+
+        if (_clocks != state.Clock.History)
+        {
+            _clocks = state.Clock.History;
+            LastIndex = state.AppliedIndex;
         }
     }
 

@@ -300,5 +300,5 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    private KvView View() => new(_state, _readers, _recorded, _tableChanges.Changes);
+    private KvView View() => new(_state, _readers, _recorded, _tableChanges);
 }

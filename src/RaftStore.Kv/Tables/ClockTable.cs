@@ -11,6 +11,8 @@ internal sealed class ClockTable : StateTable
     /// <summary>Not charged to the quota: the table has at most 36 KiB, and no client can make it grow.</summary>
     internal override long StoredBytes => 0;
 
+    internal ClockHistory History => _history;
+
     /// <summary>True once a leader has given the time of day.</summary>
     internal bool IsSet => _offsetMs is not null;
 

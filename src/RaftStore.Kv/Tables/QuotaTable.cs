@@ -27,6 +27,9 @@ internal sealed class QuotaTable : StateTable
 
     internal int Count => _meters.Count;
 
+    /// <summary>How many quotas have a <see cref="PrefixQuota.DebtBytes"/> above 0.</summary>
+    internal int Debtors { get; private set; }
+
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
 
@@ -65,12 +68,34 @@ internal sealed class QuotaTable : StateTable
     }
 
     /// <summary>Adds the change of one key to the usage of all of its quotas.</summary>
-    internal void Charge(ReadOnlySpan<byte> key, QuotaUsageDelta growth)
+    /// <param name="historyBytes">The history that the change adds. Only the innermost quota owes it, or a tenant would slow its neighbours.</param>
+    internal void Charge(ReadOnlySpan<byte> key, QuotaUsageDelta growth, long historyBytes)
     {
-        for (QuotaUsageMeter? meter = growth == default ? null : Innermost(key); meter is not null; meter = meter.Outer)
+        if (Innermost(key) is not { } innermost)
+        {
+            return;
+        }
+
+        SetDebt(innermost, innermost.DebtBytes + historyBytes);
+        for (QuotaUsageMeter? meter = innermost; meter is not null && growth != default; meter = meter.Outer)
         {
             meter.Used += growth;
             MarkChanged(meter);
+        }
+    }
+
+    /// <summary>Pays off debts in equal parts. What a small debt does not need goes to the larger ones.</summary>
+    /// <param name="maxDebtBytes">Any debt above this is forgiven first.</param>
+    internal void PayOff(long bytes, long maxDebtBytes)
+    {
+        int left = Debtors;
+        foreach (QuotaUsageMeter meter in _meters.Where(meter => meter.DebtBytes > 0).OrderBy(meter => meter.DebtBytes))
+        {
+            long debtBytes = Math.Min(meter.DebtBytes, maxDebtBytes);
+            long paidBytes = Math.Min(debtBytes, Math.Max(1, bytes / left));
+            SetDebt(meter, debtBytes - paidBytes);
+            bytes -= paidBytes;
+            left--;
         }
     }
 
@@ -86,6 +111,7 @@ internal sealed class QuotaTable : StateTable
         if (position >= 0)
         {
             (all, hash) = (all.RemoveAt(position), unchecked(hash - all[position].Hash()));
+            Debtors -= Math.Sign(_meters[position].DebtBytes);
             _meters.RemoveAt(position);
             _storedBytes -= TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
@@ -95,6 +121,7 @@ internal sealed class QuotaTable : StateTable
         {
             (all, hash) = (all.Insert(position, quota), unchecked(hash + quota.Hash()));
             _meters.Insert(position, new QuotaUsageMeter(quota));
+            Debtors += Math.Sign(quota.DebtBytes);
             _storedBytes += TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
 
@@ -171,6 +198,13 @@ internal sealed class QuotaTable : StateTable
         return meter;
     }
 
+    private void SetDebt(QuotaUsageMeter meter, long bytes)
+    {
+        Debtors += Math.Sign(bytes) - Math.Sign(meter.DebtBytes);
+        meter.DebtBytes = bytes;
+        MarkChanged(meter);
+    }
+
     private void MarkChanged(QuotaUsageMeter meter)
     {
         if (!meter.IsChanged)
@@ -193,6 +227,8 @@ internal sealed class QuotaTable : StateTable
 
         internal QuotaUsageDelta Used { get; set; } = new(quota.UsedBytes, quota.UsedKeys);
 
+        internal long DebtBytes { get; set; } = quota.DebtBytes;
+
         internal long Refusals { get; set; } = quota.Refusals;
 
         /// <summary>True if the table's view is out of date for this quota.</summary>
@@ -202,7 +238,7 @@ internal sealed class QuotaTable : StateTable
         internal bool Allows(QuotaUsageDelta growth)
             => (growth.Bytes <= 0 || Used.Bytes + growth.Bytes <= quota.MaxBytes) && (growth.Keys <= 0 || Used.Keys + growth.Keys <= quota.MaxKeys);
 
-        internal PrefixQuota Read() => quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, Refusals = Refusals };
+        internal PrefixQuota Read() => quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, DebtBytes = DebtBytes, Refusals = Refusals };
     }
 }
 
@@ -226,7 +262,7 @@ public sealed class QuotasView : TableView
     /// <summary>Returns a copy with all usage set to 0. The copy describes only the configured limits, so writing keys does not change its hash.</summary>
     internal QuotasView WithoutUsage()
     {
-        ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0 });
+        ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0, DebtBytes = 0 });
         return new QuotasView(limits, limits.Aggregate(UInt128.Zero, (sum, quota) => unchecked(sum + quota.Hash())));
     }
 

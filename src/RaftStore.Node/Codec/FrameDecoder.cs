@@ -190,6 +190,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             MemoryQuotaBytes = record.MemoryQuotaBytes,
             DiskQuotaBytes = record.DiskQuotaBytes,
             NodeQuotaBytes = record.NodeQuotaBytes,
+            UsedBytes = record.UsedBytes,
         };
         if (!record.IsLeader)
         {

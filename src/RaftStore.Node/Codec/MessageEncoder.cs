@@ -146,6 +146,7 @@ internal static class MessageEncoder
         MemoryQuotaBytes = response.MemoryQuotaBytes,
         DiskQuotaBytes = response.DiskQuotaBytes,
         NodeQuotaBytes = response.NodeQuotaBytes,
+        UsedBytes = response.UsedBytes,
         IsLeader = response.View is not null,
         CommitIndex = response.View?.CommitIndex ?? 0,
         Members = [.. (response.View?.Members ?? []).Select(WireRecords.ToRecord)],

@@ -12,17 +12,18 @@ internal sealed class ClockProposer(LoopContext context, LogState log) : LoopCom
 
     private (long Term, long OffsetMs) _proposed;
 
-    // The log's last entry, and the first and last time at which this node saw that no entry had followed.
-    private (long Index, long FromMs, long UntilMs) _idle = (-1, 0, 0);
+    // The log's last entry, and the first and last time at which this node saw that no entry had followed. The term matters too, because another leader's
+    // entries may replace as many of this node's own.
+    private EntryId _lastEntry;
+    private long _idleFromMs = long.MaxValue;
+    private long _idleUntilMs;
 
     public override void Submit()
     {
         bool isNewLeader = context.IsLeader && _proposed.Term != context.Core.Term;
         if (!isNewLeader)
         {
-            // The time of this turn may have been read long before an entry arrived. So count from the next turn, which can only shorten the idle time.
-            long index = context.Core.LastEntry.Index;
-            _idle = (index, index == _idle.Index ? Math.Min(_idle.FromMs, context.NowMs) : long.MaxValue, context.NowMs);
+            MeasureIdleTime();
         }
 
         if (!context.IsLeader || context.Options.TimeOfDayOffsetMs is not { } readOffsetMs)
@@ -40,13 +41,27 @@ internal sealed class ClockProposer(LoopContext context, LogState log) : LoopCom
             return;
         }
 
-        long? idleMs = isNewLeader ? _idle.UntilMs - Math.Min(_idle.FromMs, _idle.UntilMs) : null;
+        long? idleMs = isNewLeader ? _idleUntilMs - Math.Min(_idleFromMs, _idleUntilMs) : null;
         ReadOnlyMemory<byte> command = new SetClockCommand(Math.Clamp(context.NowMs + offsetMs, 1, Attribution.MaxTimeMs), idleMs).Encode();
         if (log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace: true)
             && context.Core.Propose([command]).Status == ProposeStatus.Appended)
         {
             _proposed = (context.Core.Term, offsetMs);
         }
+    }
+
+    private void MeasureIdleTime()
+    {
+        _idleUntilMs = context.NowMs;
+        if (context.Core.LastEntry == _lastEntry)
+        {
+            _idleFromMs = Math.Min(_idleFromMs, context.NowMs);
+            return;
+        }
+
+        // The time of this turn may have been read long before an entry arrived. So count from the next turn, which can only shorten the idle time.
+        _lastEntry = context.Core.LastEntry;
+        _idleFromMs = long.MaxValue;
     }
 
     private bool IsProposed(long offsetMs) => _proposed.Term == context.Core.Term && Math.Abs(offsetMs - _proposed.OffsetMs) <= MaxErrorMs;

@@ -7,20 +7,9 @@ namespace RaftStore.Node.Jobs;
 /// the store. Event loop only.</summary>
 /// <remarks>The leader raises the quota only after all voters have responded, because a missing voter may have the least memory. But a minority must not stop
 /// all puts, so two kinds of voter do not count: one that the store has already outgrown, and one that is down while the store is nearly full.</remarks>
-internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer proposer, Applier applier) : LoopComponent
+internal sealed class QuotaUpdater(LoopContext context, MemberPoller poller, JobProposer proposer, Applier applier) : LoopComponent
 {
-    private const int IntervalMs = 1000;
-
-    /// <summary>A member counts as down after this many rounds without a response, which is longer than a restart takes.</summary>
-    private const int SilentRounds = 30;
-
     private static readonly KvSetting Setting = KvSetting.Find("memoryQuotaBytes")!;
-
-    private readonly Dictionary<NodeId, (long QuotaBytes, long Round)> _reports = [];
-    private long _term;
-    private long _round;
-    private long _roundMs;
-    private long _nextRoundMs = long.MinValue;
 
     /// <inheritdoc cref="RaftNode.CanHoldStore"/>
     public bool? CanHoldStore(NodeId learner)
@@ -31,15 +20,17 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
         }
 
         // Do not rely on an old report, because the learner may have restarted with another budget.
-        if (_term == context.Core.Term && _reports.TryGetValue(learner, out var report) && report.Round >= _round - 1 && applier.Store is { } store)
+        if (poller.RecentOf(learner) is not null && applier.Store is { } store)
         {
-            return report.QuotaBytes == 0 || report.QuotaBytes >= NeededBy(learner, store.Current, store.Current.Limits.MemoryQuotaBytes);
+            return QuotaOf(learner) is not { } bytes || bytes >= NeededBy(learner, store.Current, store.Current.Limits.MemoryQuotaBytes);
         }
 
-        // A promotion is waiting, so start the next round early.
-        _nextRoundMs = Math.Min(_nextRoundMs, _roundMs + context.Options.Raft.HeartbeatIntervalMs);
+        // A promotion is waiting.
+        poller.Hurry();
         return null;
     }
+
+    public override void Register(InputRouter inputs) => poller.Reported += _ => Update();
 
     public override void Submit()
     {
@@ -48,28 +39,9 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
             context.SmallMembers = [];
         }
 
-        if (context.NowMs < _nextRoundMs || context.Options.MemoryQuotaBytes == 0 || !proposer.IsFree)
+        if (context.Options.MemoryQuotaBytes > 0 && proposer.IsFree)
         {
-            return;
-        }
-
-        (_roundMs, _nextRoundMs) = (context.NowMs, context.NowMs + IntervalMs);
-        if (_term != context.Core.Term)
-        {
-            (_term, _round) = (context.Core.Term, 0);
-            _reports.Clear();
-        }
-
-        _round++;
-        foreach (NodeId silent in _reports.Keys.Where(id => _reports[id].Round < _round - SilentRounds).ToArray())
-        {
-            _reports.Remove(silent);
-        }
-
-        Handle(context.Self, context.Options.MemoryQuotaBytes);
-        foreach (NodeId member in Members().Where(id => id != context.Self))
-        {
-            rpc.AskStatus(member, _nextRoundMs, response => Handle(member, response?.MemoryQuotaBytes));
+            poller.Start();
         }
     }
 
@@ -84,16 +56,15 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
     private IEnumerable<NodeId> Members() => context.Core.Configuration.Members.Where(member => !member.IsReadReplica).Select(member => member.Id);
 
     // The member's quota; null if it has not responded lately, or has none.
-    private long? QuotaOf(NodeId member) => _reports.GetValueOrDefault(member).QuotaBytes is > 0 and long bytes ? bytes : null;
+    private long? QuotaOf(NodeId member) => poller.LastOf(member)?.MemoryQuotaBytes is > 0 and long bytes ? Math.Clamp(bytes, Setting.Min, Setting.Max) : null;
 
-    private void Handle(NodeId member, long? quotaBytes)
+    private void Update()
     {
-        if (quotaBytes is not { } bytes || !context.IsLeader || applier.Store is not { Current: var view })
+        if (context.Options.MemoryQuotaBytes == 0 || applier.Store is not { Current: var view })
         {
             return;
         }
 
-        _reports[member] = (bytes <= 0 ? 0 : Math.Clamp(bytes, Setting.Min, Setting.Max), _round);
         long quota = ChooseQuota(view);
         if (quota != view.Limits.MemoryQuotaBytes)
         {
@@ -103,7 +74,7 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
         NodeId[] small = [.. Members().Where(id => QuotaOf(id) < NeededBy(id, view, quota))];
         if (!small.SequenceEqual(context.SmallMembers.Select(known => known.Id)))
         {
-            context.SmallMembers = [.. small.Select(id => new SmallMember(id, _reports[id].QuotaBytes, NeededBy(id, view, quota)))];
+            context.SmallMembers = [.. small.Select(id => new SmallMember(id, QuotaOf(id)!.Value, NeededBy(id, view, quota)))];
         }
     }
 
@@ -112,11 +83,11 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
         long current = view.Limits.MemoryQuotaBytes;
         NodeId[] voters = [.. Members().Where(context.Core.Configuration.IsVoter)];
         long onMajority = voters.Select(QuotaOrCurrent).OrderDescending().ElementAt(voters.Length / 2);
-        bool waitsForSilent = _round <= SilentRounds || view.LiveBytes < current / 10 * 9;
+        bool waitsForSilent = view.LiveBytes < current / 10 * 9;
 
         // A quota far below the store's size is left from a time when a majority was too small. It excuses no voter.
         long neededBytes = NeededBytes(view, Math.Max(current, view.LiveBytes / 8 * 7));
-        return voters.Where(voter => waitsForSilent || _reports.ContainsKey(voter)).Select(QuotaOrCurrent)
+        return voters.Where(voter => waitsForSilent || !poller.IsDown(voter)).Select(QuotaOrCurrent)
             .Where(bytes => bytes >= neededBytes).Append(onMajority).Min();
 
         long QuotaOrCurrent(NodeId voter) => QuotaOf(voter) ?? current;

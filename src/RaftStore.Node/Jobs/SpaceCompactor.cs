@@ -7,21 +7,23 @@ namespace RaftStore.Node.Jobs;
 
 /// <summary>On the leader: compacts history before it fills so many disks that puts fail, or before the history of tenants fills a voter's own quota. The
 /// cluster's quota does the same in the state machine, which cannot know these limits of single nodes. Event loop only.</summary>
-internal sealed class SpaceCompactor(LoopContext context, PeerRpc rpc, JobProposer proposer, Applier applier) : LoopComponent
+internal sealed class SpaceCompactor(LoopContext context, MemberPoller poller, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>How often the leader asks the other voters about their limits.</summary>
-    private const int IntervalMs = 1000;
+    /// <summary>Tenants are slowed as if every disk had room for a state of at least this size. A disk with less is full, which is not their doing.</summary>
+    private const long MinDiskBytes = 8 << 20;
 
     /// <summary>History stays while it is below the state's size, or the log's reserve, divided by this. Compacting so little would only break
     /// watches.</summary>
     private const int MinHistoryDivisor = 16;
 
-    private long _nextRoundMs = long.MinValue;
+    private static readonly KvSetting Setting = KvSetting.Find("spaceQuotaBytes")!;
 
-    // The result of the last round, and how long it counts.
+    // The largest state that fits on the disks of a majority, the lowest quota of a voter, and the term in which they were reported.
     private long _diskQuotaBytes;
     private long _nodeQuotaBytes;
-    private long _validUntilMs = long.MinValue;
+    private long _term;
+
+    public override void Register(InputRouter inputs) => poller.Reported += _ => UpdateLimits();
 
     public override void Submit()
     {
@@ -34,58 +36,57 @@ internal sealed class SpaceCompactor(LoopContext context, PeerRpc rpc, JobPropos
         KvView view = store.Current;
         bool hasTenants = view.Table<QuotasView>().All.Count > 0;
         bool freesDisk = view.HistoryBytes > context.Options.LogReserveBytes / MinHistoryDivisor;
-        if (view.HistoryBytes <= view.UsedBytes / MinHistoryDivisor || !(hasTenants || freesDisk))
+        bool isWorthwhile = view.HistoryBytes > view.UsedBytes / MinHistoryDivisor;
+        if (hasTenants || (freesDisk && isWorthwhile))
         {
-            return;
-        }
-
-        if (context.NowMs >= _nextRoundMs)
-        {
-            PollVoters();
+            poller.Start();
         }
 
         bool fillsDisks = freesDisk && store.SnapshotBytes > _diskQuotaBytes;
         bool fillsNodeQuota = hasTenants && view.UsedBytes > _nodeQuotaBytes && view.LiveBytes <= _nodeQuotaBytes;
-        if (context.NowMs < _validUntilMs && (fillsDisks || fillsNodeQuota))
+        if (isWorthwhile && _term == context.Core.Term && (fillsDisks || fillsNodeQuota))
         {
             Compact(view);
         }
     }
 
-    /// <summary>Finds the lowest quota of a voter, and the largest state that fits on the disks of a majority. Voters that are down, or that no compaction
-    /// would help, are not part of that majority.</summary>
-    private void PollVoters()
+    /// <summary>Derives the limits from the voters' last reports.</summary>
+    private void UpdateLimits()
     {
-        _nextRoundMs = context.NowMs + IntervalMs;
         ImmutableArray<NodeId> voters = context.Core.Configuration.AllVoterIds;
-        List<long> disks = [];
-        long lowestQuotaBytes = long.MaxValue;
-        foreach (NodeId voter in voters)
+        long onMajority = voters.Select(DiskQuotaOf).OrderDescending().ElementAt(voters.Length / 2);
+        _diskQuotaBytes = onMajority > 0 ? onMajority : KvLimits.None;
+        _nodeQuotaBytes = voters.Min(voter => poller.LastOf(voter)?.NodeQuotaBytes is > 0 and long bytes ? bytes : KvLimits.None);
+        _term = context.Core.Term;
+        if (applier.Store?.Current is { } view && view.Table<QuotasView>().All.Count > 0)
         {
-            if (voter == context.Self)
-            {
-                Record(context.DiskQuotaBytes, context.Options.NodeQuotaBytes);
-                continue;
-            }
+            PublishLimit(view.Limits, mayRaise: voters.All(voter => poller.LastOf(voter) is not null || poller.IsDown(voter)));
+        }
+    }
 
-            rpc.AskStatus(voter, _nextRoundMs, response => Record(response?.DiskQuotaBytes ?? 0, response?.NodeQuotaBytes ?? 0));
+    /// <summary>A silent voter may well have space, and compacted history never comes back. So that voter is given up only once it is down, and puts are
+    /// refused without it.</summary>
+    private long DiskQuotaOf(NodeId voter)
+    {
+        if (poller.LastOf(voter) is { } report)
+        {
+            return report.DiskQuotaBytes;
         }
 
-        void Record(long diskQuotaBytes, long nodeQuotaBytes)
-        {
-            disks.Add(diskQuotaBytes);
-            if (nodeQuotaBytes > 0)
-            {
-                lowestQuotaBytes = Math.Min(lowestQuotaBytes, nodeQuotaBytes);
-            }
+        return poller.IsDown(voter) && !context.Core.HasCapacityOnMajority ? 0 : KvLimits.None;
+    }
 
-            if (disks.Count == voters.Length)
-            {
-                long onMajority = disks.OrderDescending().ElementAt(voters.Length / 2);
-                _diskQuotaBytes = onMajority > 0 ? onMajority : long.MaxValue;
-                _nodeQuotaBytes = lowestQuotaBytes;
-                _validUntilMs = context.NowMs + (2 * IntervalMs);
-            }
+    /// <summary>Tells the state machine the limit, so that it slows a tenant before this class has to compact everybody's history.</summary>
+    private void PublishLimit(KvLimits limits, bool mayRaise)
+    {
+        long bytes = Math.Clamp(Math.Min(_nodeQuotaBytes, Math.Max(_diskQuotaBytes, MinDiskBytes)), Setting.Min, Setting.Max);
+        long wanted = Math.Min(bytes, limits.EffectiveQuotaBytes);
+        long current = Math.Min(limits.SpaceQuotaBytes, limits.EffectiveQuotaBytes);
+
+        // Free disk space changes all the time, and a small change is not worth a log entry.
+        if (Math.Abs(wanted - current) > current / 4 && (wanted < current || mayRaise))
+        {
+            proposer.TryPropose(new SettingsCommand([new KvSettingChange(Setting, bytes)]));
         }
     }
 

@@ -56,8 +56,8 @@ internal sealed class LoopContext
     /// <summary>True while the process is low on memory. A leader that is low on memory refuses commands that need more memory.</summary>
     public bool IsLowOnMemory { get; set; }
 
-    /// <summary>The largest state for which this node's disk has ample space, in bytes; 0 if that is unknown, or if no compaction would help.</summary>
-    public long DiskQuotaBytes { get; set; }
+    /// <summary>The largest state for which this node's disk has ample space, in bytes; 0 if no compaction would help. Unlimited until measured.</summary>
+    public long DiskQuotaBytes { get; set; } = KvLimits.None;
 
     /// <summary>The last revision up to which this node, as the leader, compacted history for lack of disk space; 0 if it never has.</summary>
     public long DiskCompactedRevision { get; set; }

@@ -1,11 +1,12 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
+using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Membership;
 
 /// <summary>Serves cluster status requests. The leader responds from its own data. A follower asks the leader, and falls back to its own data after a timeout.
 /// Event loop only.</summary>
-internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : LoopComponent
+internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, Applier applier) : LoopComponent
 {
     /// <summary>How long to wait for the leader: two round trips on the slowest expected network.</summary>
     private const int TimeoutMs = 500;
@@ -16,6 +17,16 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
         inputs.Add<ClusterStatusRequest>(Handle);
         inputs.Add<ClusterStatusResponse>(rpc.Handle);
     }
+
+    /// <summary>This node's limits, addressed to itself.</summary>
+    public ClusterStatusResponse Report() => new(context.Self, context.Self, context.Core.Term, Id: 0, View: null)
+    {
+        MaxRulesVersion = context.Options.MaxRulesVersion,
+        MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
+        DiskQuotaBytes = context.DiskQuotaBytes,
+        NodeQuotaBytes = context.Options.NodeQuotaBytes,
+        UsedBytes = applier.Store?.Current.UsedBytes ?? 0,
+    };
 
     private void Handle(ClusterStatusInput input)
     {
@@ -30,14 +41,8 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
     }
 
     /// <summary>Handles another member's request. A status request changes nothing, so duplicates are harmless.</summary>
-    private void Handle(ClusterStatusRequest request)
-        => context.Outbox.Send(new ClusterStatusResponse(context.Self, request.From, context.Core.Term, request.Id, context.IsLeader ? LocalView() : null)
-        {
-            MaxRulesVersion = context.Options.MaxRulesVersion,
-            MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
-            DiskQuotaBytes = context.DiskQuotaBytes,
-            NodeQuotaBytes = context.Options.NodeQuotaBytes,
-        });
+    private void Handle(ClusterStatusRequest request) =>
+        context.Outbox.Send(Report() with { To = request.From, Id = request.Id, View = context.IsLeader ? LocalView() : null });
 
     private ClusterView LocalView()
     {

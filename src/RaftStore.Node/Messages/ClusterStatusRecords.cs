@@ -50,6 +50,10 @@ public sealed record ClusterStatusResponseRecord
     /// <inheritdoc cref="NodeOptions.NodeQuotaBytes"/>
     [ProtoMember(8)]
     public long NodeQuotaBytes { get; init; }
+
+    /// <summary>The size of the sender's keys, history and tables, in bytes; 0 while it has no state.</summary>
+    [ProtoMember(9)]
+    public long UsedBytes { get; init; }
 }
 
 /// <summary>A member's state as the leader knows it; -1 means unknown.</summary>

@@ -42,12 +42,15 @@ internal sealed class LoopComponents
         LeaderClock = new LeaderClock(context, Applier);
         LogRetention retention = new(context, _log);
         SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.InitialMembers);
-        SnapshotDispatcher dispatcher = new(context, _log, retention, snapshots, workers.Snapshots);
+        SnapshotDispatcher dispatcher = new(context, Applier, _log, retention, snapshots, workers.Snapshots);
         SnapshotInstaller installer = new(context, Applier, retention, snapshots, workers.Snapshots);
         CorruptionChecker checker = new(context, Applier);
         StateRepair repair = new(context, checker, (snapshots, installer), workers.Snapshots, start.Quarantine.Read());
         AdminExecutor admin = new(context, _rpc, repair);
-        QuotaUpdater quota = new(context, _rpc, CreateProposer(), Applier);
+        ClusterStatusHandler status = new(context, _rpc, Applier);
+        MemberPoller poller = new(context, _rpc, status.Report);
+        poller.Reported += dispatcher.ShrinkReadReplica;
+        QuotaUpdater quota = new(context, poller, CreateProposer(), Applier);
         context.Core.CanHoldStore = quota.CanHoldStore;
         LeaseRenewals renewals = new(context, CreateProposer(), Applier);
 
@@ -62,7 +65,7 @@ internal sealed class LoopComponents
             snapshots,
             installer,
             _rpc,
-            new ClusterStatusHandler(context, _rpc),
+            status,
             admin,
             router,
             new PlacementPublisher(context, router),
@@ -70,13 +73,14 @@ internal sealed class LoopComponents
             new ClockProposer(context, _log),
             _writes,
             new AutoCompactor(context, CreateProposer(), Applier),
-            new SpaceCompactor(context, _rpc, CreateProposer(), Applier),
+            new SpaceCompactor(context, poller, CreateProposer(), Applier),
             Applier.LeaseResponses,
             new LeaseExpirer(context, CreateProposer(), Applier, renewals),
             renewals,
             new LeaseRouter(context, _rpc, renewals),
             new RulesVersionPoller(context, _rpc),
             quota,
+            poller,
             checker,
             Reads,
             repair,

@@ -1,11 +1,12 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
+using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Decides which followers get a snapshot from this leader; the snapshot thread does the sending. Event loop only.</summary>
-internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogRetention retention, SnapshotScheduler scheduler, SnapshotWorker worker)
-    : LoopComponent
+internal sealed class SnapshotDispatcher(
+    LoopContext context, Applier applier, LogState log, LogRetention retention, SnapshotScheduler scheduler, SnapshotWorker worker) : LoopComponent
 {
     // The term in which all current transfers began.
     private long _term;
@@ -32,6 +33,23 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
 
     /// <summary>Sends a snapshot to a follower that needs entries that are no longer on disk.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
+
+    /// <summary>Sends the present state to a read replica that is out of memory, if that state fits. Such a replica gets no entries, so it would never reach
+    /// those that delete its data.</summary>
+    public void ShrinkReadReplica(ClusterStatusResponse report)
+    {
+        if (!context.Core.Configuration.IsReadReplica(report.From) || retention.InTransfer.ContainsKey(report.From))
+        {
+            return;
+        }
+
+        // The state must also be smaller than the replica's own. Otherwise a replica that lacks memory for another reason would get snapshots without end.
+        long fittingBytes = Math.Min(report.MemoryQuotaBytes, report.UsedBytes) / 8 * 7;
+        if (applier.Store?.Current.UsedBytes < fittingBytes && scheduler.CanProvide(applier.Last.Index))
+        {
+            Send(report.From, applier.Last.Index);
+        }
+    }
 
     /// <summary>Handles a member's request for this leader's state. The member repeats its request if no chunk arrives. A repeated request does not restart the
     /// transfer: sending resumes after the bytes that the member already has.</summary>

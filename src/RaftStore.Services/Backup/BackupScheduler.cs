@@ -1,7 +1,6 @@
 using RaftStore.Backup;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Archive;
 
 namespace RaftStore.Services.Backup;
 
@@ -58,7 +57,7 @@ internal sealed class BackupScheduler
     private string? _loggedError;
 
     // A follower waits for the leader to archive changes and to take backups. These fields record what the follower is waiting for, and since when.
-    private (long Revision, long SinceMs) _expectedChanges;
+    private (long Revision, long TablesIndex, long SinceMs) _expectedChanges;
     private (ArchiveFile? After, long SinceMs)? _expectedBackup;
     private long? _damagedSinceMs;
 
@@ -288,23 +287,28 @@ internal sealed class BackupScheduler
             return true;
         }
 
-        long archived = _writer.ArchivedRevision;
-        _expectedChanges = archived >= _expectedChanges.Revision ? (view.Revision, NowMs) : _expectedChanges;
-        bool hasNewTables = ChangeArchiveWriter.HashOfTables(view) != _writer.ArchivedTables;
+        if (IsArchived(_expectedChanges.Revision, _expectedChanges.TablesIndex))
+        {
+            _expectedChanges = (view.Revision, view.TablesIndex, NowMs);
+        }
+
+        if (IsArchived(view.Revision, view.TablesIndex))
+        {
+            return false;
+        }
+
         if (!_isLeader)
         {
-            // ArchivedTables, the hash of the archived users and settings, is zero until this node first writes to the backup target. Before its first write to
-            // the backup target, a node cannot tell whether the users and settings are already archived.
-            return IsStopping
-                ? archived < view.Revision || (hasNewTables && _writer.ArchivedTables != UInt128.Zero)
-                : archived < _expectedChanges.Revision && NowMs >= _expectedChanges.SinceMs + GraceMs;
+            return IsStopping || NowMs >= _expectedChanges.SinceMs + GraceMs;
         }
 
         // A change of users or settings is archived at once, so that a restore can tell which revisions came before that change.
-        long waitMs = hasNewTables ? Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs)
-            : view.Revision > archived ? _settings.BackupArchiveIntervalMs : -1;
-        return waitMs >= 0 && NowMs >= _archivedMs + waitMs;
+        bool hasNewTables = view.TablesIndex > _writer.ArchivedIndex;
+        long waitMs = hasNewTables ? Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs) : _settings.BackupArchiveIntervalMs;
+        return NowMs >= _archivedMs + waitMs;
     }
+
+    private bool IsArchived(long revision, long tablesIndex) => revision <= _writer.ArchivedRevision && tablesIndex <= _writer.ArchivedIndex;
 
     private bool IsBackupDue()
     {

@@ -79,8 +79,8 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     /// <summary>True if no other node has written to the target since this node did.</summary>
     public bool WroteLast => _written is not null;
 
-    /// <summary>The hash of the users and settings in the last file that this node wrote; see <see cref="ChangeArchiveWriter.HashOfTables"/>.</summary>
-    public UInt128 ArchivedTables { get; private set; }
+    /// <summary>The log index up to which the target has the users and settings, whichever node wrote them.</summary>
+    public long ArchivedIndex => Manifest.LastIndex;
 
     /// <summary>Milliseconds since the target last responded.</summary>
     public long SilentMs => host.Clock.NowMs - Volatile.Read(ref _activeMs);
@@ -164,9 +164,8 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
                 Keep(reader.KeepChangesAfter(view.Revision));
             }, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
-            Publish(manifest => manifest.With(file).WithRepaired([.. repaired.Where(lost => lost.Revision <= file.Revision)]));
+            Publish(manifest => manifest.With(file, view.AppliedIndex).WithRepaired([.. repaired.Where(lost => lost.Revision <= file.Revision)]));
             Volatile.Write(ref _archived, view.Revision);
-            ArchivedTables = ChangeArchiveWriter.HashOfTables(view);
         }
         catch (RevisionCompactedException)
         {

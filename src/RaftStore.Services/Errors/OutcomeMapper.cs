@@ -88,6 +88,9 @@ internal static class OutcomeMapper
             + "--max-memory of the smallest voter, which the quota follows (and the setting quotaBytes, if you set it). If it is read-only, run "
             + "'kvctl settings set readOnly=0'."),
         KvStatus.PrefixQuotaReached when result.Quota is { } quota => QuotaExceeded(quota),
+        KvStatus.PrefixThrottled when result.Quota is { } quota => new Problem(ProblemType.RateLimited,
+            $"The prefix '{quota.Name}' overwrites or deletes data so fast that it would push out the history of other keys. Nothing was written. "
+            + "Try again later, or ask an administrator to compact the history or to raise the setting historyPercent."),
         KvStatus.TooManyQuotas => new Problem(ProblemType.TooManyQuotas,
             $"A cluster may have {PrefixQuota.MaxCount} quotas. Delete one, or give several tenants one quota on a common prefix."),
         KvStatus.TooLarge => new Problem(ProblemType.ValueTooLarge,

@@ -112,7 +112,7 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
             thread.Block(DrawLatencyMs());
         }
 
-        FailIf(world.Events.NowMs < bucket.DownUntilMs, "the bucket is down");
+        FailIf(world.Events.NowMs < bucket.DownUntilMs || bucket.Unreachable == name, "the bucket is down");
         FailIf(isChange && bucket.IsReadOnly, "the bucket is read-only");
         FailIf(_random.PerMille(bucket.Faults.ErrorPerMille / 4), "the request failed");
     }

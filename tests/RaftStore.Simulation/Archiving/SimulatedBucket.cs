@@ -36,6 +36,9 @@ internal sealed class SimulatedBucket(SimulatedWorld world)
     /// <summary>True while writes and deletions are refused.</summary>
     public bool IsReadOnly { get; set; }
 
+    /// <summary>The name of a program that cannot reach the bucket, or null.</summary>
+    public string? Unreachable { get; set; }
+
     /// <summary>True once an object was deleted or damaged behind the cluster's back.</summary>
     public bool HasLostObjects { get; private set; }
 

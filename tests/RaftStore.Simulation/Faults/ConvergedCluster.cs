@@ -1,4 +1,7 @@
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Faults;
@@ -25,13 +28,33 @@ internal sealed class ConvergedCluster(SimulatedWorld world)
     /// <summary>True if a running machine has a damaged disk. Such a machine may stop, or refuse to start again.</summary>
     public bool HasDamage => world.Present.Any(machine => machine.IsDamaged);
 
+    public bool IsMajority(IEnumerable<SimulatedMachine> voters) => voters.Count() > Members.VoterIds.Length / 2;
+
+    /// <summary>Waits until there is a leader, and all machines have its state.</summary>
+    public SimulatedMachine AwaitLeader()
+    {
+        world.Settle(() => world.Leader is null ? "nobody leads" : Convergence.FindPending(world));
+        return world.Leader!;
+    }
+
     /// <summary>Puts a key through a machine, once.</summary>
     /// <returns>True if the key was stored.</returns>
-    public bool TryPut(SimulatedMachine machine, string key, byte[] value)
+    public bool TryPut(SimulatedMachine machine, string key, byte[] value) => TryWrite(machine, PutCommand.Encode(Encoding.ASCII.GetBytes(key), value));
+
+    /// <summary>Sends a command through a machine, once.</summary>
+    /// <returns>True if it has succeeded.</returns>
+    public bool TryWrite(SimulatedMachine machine, ReadOnlyMemory<byte> command)
     {
-        byte[] put = PutCommand.Encode(Encoding.ASCII.GetBytes(key), value);
         return machine.Replica is { } replica
-            && Finish(machine, replica.WriteAsync(put, machine.NowMs + TimeoutMs)) is { Certainty: WriteCertainty.Applied, Result.Status: KvStatus.Done };
+            && Finish(machine, replica.WriteAsync(Authorize(command), machine.NowMs + TimeoutMs))
+                is { Certainty: WriteCertainty.Applied, Result.Status: KvStatus.Done };
+    }
+
+    /// <summary>Sends a command through a running machine, and does not wait for its outcome.</summary>
+    public void Send(SimulatedMachine machine, ReadOnlyMemory<byte> command)
+    {
+        _ = machine.Replica!.WriteAsync(Authorize(command), machine.NowMs + TimeoutMs).AsTask();
+        machine.ScheduleLoop(0);
     }
 
     /// <summary>Puts a new key through a machine, and retries for at most the given milliseconds.</summary>
@@ -56,6 +79,9 @@ internal sealed class ConvergedCluster(SimulatedWorld world)
     /// <summary>Runs the checks of <c>/readyz</c> that depend on other machines.</summary>
     public bool IsReady(SimulatedMachine machine) => machine.Replica is { } replica
         && Finish(machine, replica.ConfirmReadAsync(machine.NowMs + TimeoutMs)) == RefusalReason.None && !replica.Status.IsCommitStalled;
+
+    private ReadOnlyMemory<byte> Authorize(ReadOnlyMemory<byte> command) =>
+        world.Profile.Services is { HasAccounts: true } ? Guards.As(AuthAccount.ClusterNumber, command.Span) : command;
 
     // Returns null if the machine stops before it responds.
     private T? Finish<T>(SimulatedMachine machine, ValueTask<T> request)

@@ -1,14 +1,15 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Injects random faults that nobody repairs, one at a time, while a client overwrites a few keys. Other faults end so soon that a cluster
-/// can wait them out. Whatever the fault, puts must succeed if a majority is healthy, and a node that reports ready must be able to commit.</summary>
+/// <summary>Combines random faults that nobody repairs, while a client overwrites a few keys and then the voters restart. Other faults end so soon that a
+/// cluster can wait them out. Puts must succeed if a majority is healthy, history must stay if a majority has space, and a ready node must commit.</summary>
 internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFrames)
 {
-    private const int Faults = 3;
+    private const int Rounds = 3;
     private const int Keys = 4;
     private const long WriteMs = 20_000;
 
@@ -17,6 +18,11 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
 
     /// <summary>The time limit for a commit: an attempt on each voter, the stall timeout, an election, and a margin for slow clocks.</summary>
     private const long MaxRecoveryMs = 25_000;
+
+    /// <summary>The leader waits for this long before it compacts history for the lack of a silent voter. It includes a margin for slow clocks.</summary>
+    private const long MaxGiveUpMs = 40_000;
+
+    private const long MaxRestartMs = 3_000;
 
     /// <summary>Every node must know of a fault after this time.</summary>
     private const long MaxNoticeMs = 10_000;
@@ -30,26 +36,12 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
             return;
         }
 
-        for (int i = 0; i < Faults; i++)
+        // From now on, only a lack of space can compact history.
+        byte[] keepHistory = SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyAge")!, KvLimits.None)]);
+        SimAssert.That(cluster.Retry(MaxRecoveryMs, () => cluster.TryWrite(cluster.Voters[0], keepHistory)), "a healthy cluster refuses a setting");
+        for (int i = 0; i < Rounds; i++)
         {
-            SimulatedMachine[] voters = cluster.Voters;
-            SimAssert.That(cluster.PutsWithin(MaxRecoveryMs, voters[0], MaxValueBytes), "a healthy cluster refuses a put");
-            SimulatedMachine victim = (_random.OneIn(2) ? world.Leader : null) ?? voters[_random.Below(voters.Length)];
-            (string what, bool isSurvivable, Action end) = Inject(cluster, victim);
-            world.Trace.Print($"a lasting fault begins: {what}");
-            SimAssert.That(Write(cluster, voters) || !isSurvivable, $"puts keep failing while {what}: {string.Join("; ", voters.Select(Describe))}");
-            world.RunFor(MaxNoticeMs);
-            foreach (SimulatedMachine machine in world.Present)
-            {
-                SimAssert.That(!cluster.IsReady(machine) || cluster.PutsWithin(MaxRecoveryMs, machine, 1),
-                    $"{machine.Id} reports ready, but cannot commit while {what}");
-            }
-
-            bool hasGivenWay = victim.Replica?.Core.StepDownReason == StepDownReason.Stalled;
-            world.Coverage.Hit("leader whose entries reached no majority gave way", hasGivenWay ? 1 : 0);
-            world.Coverage.Hit("history gave way to small disks", voters.Count(voter => voter.Replica?.Status.DiskCompactedRevision > 0));
-            end();
-            world.RunFor(MaxNoticeMs);
+            RunRound(cluster);
         }
     }
 
@@ -57,10 +49,76 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
         : $"{machine.Id} {replica.Core.Role}, log up to {replica.Core.LastEntry}, commit {replica.Core.CommitIndex}, history of {view.HistoryBytes} bytes "
             + $"from revision {view.CompactedRevision}{(replica.Status.HasLogSpace ? "" : $", log full {replica.Status.DiskShortage}")}";
 
-    private (string What, bool IsSurvivable, Action End) Inject(ConvergedCluster cluster, SimulatedMachine victim)
+    private void RunRound(ConvergedCluster cluster)
+    {
+        SimulatedMachine[] voters = cluster.Voters;
+        SimAssert.That(cluster.PutsWithin(MaxRecoveryMs, voters[0], MaxValueBytes), "a healthy cluster refuses a put");
+        long compacted = CompactedRevision();
+        SimulatedMachine victim = (_random.OneIn(2) ? world.Leader : null) ?? voters[_random.Below(voters.Length)];
+        SimulatedMachine[] small = ShrinkDisks(victim);
+        bool doOthersHaveSpace = cluster.IsMajority(voters.Except([.. small, victim]));
+        (string fault, bool isSurvivable, Action? end) = Inject(cluster, victim, doOthersHaveSpace);
+        string what = $"{fault}, and the disks of [{string.Join(", ", small.Select(machine => machine.Id))}] are small";
+        world.Trace.Print($"lasting faults begin: {what}");
+        world.Coverage.Hit("lasting faults were combined", small.Length > 0 && end is not null ? 1 : 0);
+
+        bool hasSpace = end is null ? cluster.IsMajority(voters.Except(small)) : doOthersHaveSpace;
+        long limitMs = hasSpace ? MaxRecoveryMs : MaxRecoveryMs + MaxGiveUpMs;
+        SimAssert.That(Write(cluster, voters, limitMs) || !isSurvivable, $"puts keep failing while {what}: {string.Join("; ", voters.Select(Describe))}");
+        world.Coverage.Hit("leader whose entries reached no majority gave way", victim.Replica?.Core.StepDownReason == StepDownReason.Stalled ? 1 : 0);
+        world.Coverage.Hit("history gave way to small disks", voters.Count(voter => voter.Replica?.Status.DiskCompactedRevision > 0));
+        world.RunFor(MaxNoticeMs);
+
+        // Nodes that refuse puts for lack of space still report ready, by design.
+        bool mayLackSpace = !isSurvivable && small.Length > 0;
+        foreach (SimulatedMachine machine in mayLackSpace ? [] : world.Present)
+        {
+            SimAssert.That(!cluster.IsReady(machine) || cluster.PutsWithin(limitMs, machine, 1),
+                $"{machine.Id} reports ready, but cannot commit while {what}: {string.Join("; ", voters.Select(Describe))}");
+        }
+
+        Array.ForEach(voters, Restart);
+        SimAssert.That(!hasSpace || CompactedRevision() <= compacted, $"history is lost although a majority has space, while {what}");
+        end?.Invoke();
+        FreeDisks();
+        world.RunFor(MaxNoticeMs);
+    }
+
+    private long CompactedRevision() => world.Present.Max(machine => machine.Replica?.View?.CompactedRevision ?? 0);
+
+    private void Restart(SimulatedMachine machine)
+    {
+        if (!machine.IsPaused)
+        {
+            machine.Kill("it restarts");
+            machine.StartAfter(1000 * _random.Between(1, MaxRestartMs));
+            world.Within(MaxRestartMs, () => machine.IsUp);
+            world.RunFor(_random.Between(0, MaxRestartMs));
+        }
+    }
+
+    /// <summary>Leaves none, some or all of the disks room for the keys, but not for much history.</summary>
+    private SimulatedMachine[] ShrinkDisks(SimulatedMachine victim)
+    {
+        SimulatedMachine[] machines = _random.Below(4) switch
+        {
+            0 => [],
+            1 => [victim],
+            2 => [.. world.Present.Where(_ => _random.OneIn(3))],
+            _ => [.. world.Present],
+        };
+        foreach (SimulatedMachine machine in machines)
+        {
+            machine.Disk.CapacityBytes = machine.Disk.UsedBytes + _random.Between(1 << 20, 2 << 20);
+        }
+
+        return machines;
+    }
+
+    private (string What, bool IsSurvivable, Action? End) Inject(ConvergedCluster cluster, SimulatedMachine victim, bool doOthersHaveSpace)
     {
         // Without a spare voter, a node that lacks space refuses puts by design, and still reports ready.
-        switch (_random.Below(5))
+        switch (_random.Below(6))
         {
             case 0:
                 victim.Pause();
@@ -73,15 +131,11 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
                 SmallMemoryFault.Restart(victim, MaxValueBytes);
                 return ($"{victim.Id} has too little memory", true, () => SmallMemoryFault.Restart(victim, quotaBytes));
             case 3:
-                foreach (SimulatedMachine machine in world.Present)
-                {
-                    machine.Disk.CapacityBytes = machine.Disk.UsedBytes + _random.Between(1 << 20, 2 << 20);
-                }
-
-                return ("the disks are small, but have room for the keys", true, FreeDisks);
+                return ("no machine has failed", true, null);
             default:
+                // The victim still reports its space, so history does not give way to the small disks of the others.
                 largeFrames.Limit(victim);
-                return ($"the links of {victim.Id} drop large frames", cluster.HasSpareVoter, world.Network.Heal);
+                return ($"the links of {victim.Id} drop large frames", doOthersHaveSpace, world.Network.Heal);
         }
     }
 
@@ -95,7 +149,7 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
 
     /// <summary>Writes through one machine, and moves to the next after each failure, as the client library does.</summary>
     /// <returns>False if a put has failed for too long.</returns>
-    private bool Write(ConvergedCluster cluster, SimulatedMachine[] machines)
+    private bool Write(ConvergedCluster cluster, SimulatedMachine[] machines, long limitMs)
     {
         (int mostBytes, int place) = (MaxValueBytes >> (3 * _random.Below(2)), _random.Below(machines.Length));
         for (long endMs = world.Events.NowMs + WriteMs; world.Events.NowMs < endMs; world.RunFor(_random.Between(0, 200)))
@@ -104,7 +158,7 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
             byte[] value = [.. Enumerable.Range(0, (int)_random.Between(1, mostBytes)).Select(_ => (byte)_random.Between('!', '~'))];
             string key = $"lasting{_random.Below(Keys)}";
             int attempts = 0;
-            if (!cluster.Retry(MaxRecoveryMs, () => cluster.TryPut(machines[(place + attempts++) % machines.Length], key, value)))
+            if (!cluster.Retry(limitMs, () => cluster.TryPut(machines[(place + attempts++) % machines.Length], key, value)))
             {
                 return false;
             }

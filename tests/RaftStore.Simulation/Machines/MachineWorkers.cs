@@ -46,7 +46,7 @@ internal sealed class MachineWorkers
             bool stalls = _diskTimes.PerMille(_world.Profile.DiskStallPerMille) && !_world.IsHealed;
             _world.Coverage.Hit("disk stalled", stalls ? 1 : 0);
             long delayUs = stalls ? _diskTimes.Between(10_000, MaxStallUs) : _diskTimes.Between(80, 2_000);
-            _machine.Schedule(Math.Max(delayUs, _machine.DiskHangsUntilUs - _world.Events.NowUs), _runLog);
+            _machine.Schedule(Math.Max(delayUs + _machine.DiskDelayUs, _machine.DiskHangsUntilUs - _world.Events.NowUs), _runLog);
         }
 
         if (!_isSnapshotScheduled && _machine.Replica!.SnapshotWorker.HasWork)

@@ -100,6 +100,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>No new log write completes before this time of the world, in microseconds.</summary>
     public long DiskHangsUntilUs { get; set; }
 
+    /// <summary>Every write to the log takes this many microseconds longer.</summary>
+    public long DiskDelayUs { get; set; }
+
     /// <summary>How long the machine's event loop is busy applying entries.</summary>
     public ApplyDelay ApplyDelay { get; }
 

@@ -114,6 +114,7 @@ internal sealed class BackupScenario : IDisposable
         }
 
         CheckCalmRestores();
+        CheckFollowerTakesOver();
     }
 
     /// <summary>Ends all processes.</summary>
@@ -200,6 +201,17 @@ internal sealed class BackupScenario : IDisposable
         _invariants.Require(new RestorePoint(_model.Newest.Revision));
         _invariants.Require(_invariants.At(_world.Events.NowMs - (PollMs / 2)));
         _invariants.Require(new RestorePoint());
+    }
+
+    // A change of users creates no revision, but followers must notice that the target lacks it.
+    private void CheckFollowerTakesOver()
+    {
+        if (Processes.Count() > 1 && _world.Leader is { } leader)
+        {
+            _bucket.Unreachable = $"{leader.Id}";
+            Commit(() => _model.ChangeUser("intruder", $"secret-{++_values}"));
+            Await("no follower archives a change of users", _invariants.FindDefect);
+        }
     }
 
     private string? FindUnrepaired() => Processes.Select(process => process.Scheduler.Error is { } error ? $"{process.Id} reports: {error}"

@@ -77,6 +77,9 @@ internal static class LeaseScenario
         Enter(LeasePhase.Abandoned, durationMs: 0);
         SimAssert.That(world.Within(MaxWaitMs, () => holders.PendingRequests == 0), "a request about a lease gets no response");
         new LeaderFaults(world).Churn(rules.AreAllEnded);
+        ConvergedCluster converged = new(world);
+        new QuietFault(world).Check(converged);
+        new SlowLeaseFault(world).Check(converged);
 
         void Enter(LeasePhase phase, long durationMs)
         {

@@ -108,7 +108,8 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
         {
             string key = KeyOf(_random.Below(keys));
             _bytesLeft -= value.Length;
-            await Client.PutAsync(key, value);
+            (_, Problem? problem) = await Client.PutAsync(key, value);
+            context.World.Coverage.Hit("tenant slowed for its history", problem?.Detail.Contains("history") == true ? 1 : 0);
             if (deletes)
             {
                 await Client.WriteAsync((host, call) => host.Store.WriteAsync(call, new DeleteCommand(Bytes(key))));

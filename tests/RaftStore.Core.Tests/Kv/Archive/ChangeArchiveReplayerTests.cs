@@ -228,17 +228,17 @@ public sealed class ChangeArchiveReplayerTests
         Assert.Equal([("kept", 99, 12), ("new", 1, 10)], quotas.Select(quota => (quota.Name, quota.MaxBytes, quota.UsedBytes)));
     }
 
-    // A changed hash makes the leader archive at once.
+    // A new index makes the leader archive at once.
     [Fact]
-    public void HashOfTables_OnlyTheUsageOfAQuotaChanged_IsTheSame()
+    public void TablesIndex_OnlyTheUsageOfAQuotaChanged_IsTheSame()
     {
         Apply(QuotaTests.Set("a", 9));
-        UInt128 before = ChangeArchiveWriter.HashOfTables(_store.Current);
+        long before = _store.Current.TablesIndex;
 
         Apply(Put("a"));
-        Assert.Equal(before, ChangeArchiveWriter.HashOfTables(_store.Current));
+        Assert.Equal(before, _store.Current.TablesIndex);
         Apply(QuotaTests.Set("a", 10));
-        Assert.NotEqual(before, ChangeArchiveWriter.HashOfTables(_store.Current));
+        Assert.NotEqual(before, _store.Current.TablesIndex);
     }
 
     [Fact]

@@ -61,13 +61,13 @@ public sealed class QuotaTests : IDisposable
     }
 
     [Fact]
-    public void Put_Churn_CountsNoHistoryAndRefusesNobodyElse()
+    public void Put_SlowChurn_CountsNoHistoryAndRefusesNobodyElse()
     {
         Array.ForEach([StoreWriting.Setting("quotaBytes", 16 << 10), Set("a", 1001), Set("b", 1001)], Succeed);
 
         for (int i = 0; i < 100; i++)
         {
-            Succeed(Put("a", 1000));
+            Assert.Equal(KvStatus.Done, new Step(Put("a", 1000), ElapsedMs: 300_000).ApplyTo(_store).Status);
         }
 
         Succeed(Put("b", 1000));
@@ -128,10 +128,11 @@ public sealed class QuotaTests : IDisposable
     [Fact]
     public void Result_WithAQuota_HasGoldenBytesAndIsRefusedIfTruncated()
     {
-        byte[] bytes = Bytes.Of(new KvResult(KvStatus.PrefixQuotaReached, 7, 0, 0, null) { Quota = new("a/"u8.ToArray(), 1, 2, 3, 4) });
+        byte[] bytes = Bytes.Of(new KvResult(KvStatus.PrefixQuotaReached, 7, 0, 0, null) { Quota = new("a/"u8.ToArray(), 1, 2, 3, 4) { DebtBytes = 5 } });
 
         Assert.Equal("01150300" + "00000000" + "0700000000000000" + "0000000000000000" + "0000000000000000"
-            + "0100000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" + "02000000" + "612F", Convert.ToHexString(bytes));
+            + "0100000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" + "0500000000000000" + "02000000" + "612F",
+            Convert.ToHexString(bytes));
         Assert.True(KvResult.TryRead(bytes, out KvResult read));
         Assert.Equal(bytes, Bytes.Of(read));
         Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.False(KvResult.TryRead(bytes.AsSpan(0, length), out _)));

@@ -84,6 +84,31 @@ public sealed class ClockProposerTests
         Assert.Equal((errorMs > 0, false), (second.Replica.View!.IsTimeInDoubt(2), second.Replica.View!.IsTimeInDoubt(3)));
     }
 
+    // Defect: the log had the same length after the leader's entries were replaced, so it seemed to have been idle all the time.
+    [Fact]
+    public void Write_OldLeadersEntriesReplacedByAsMany_IsNotInDoubt()
+    {
+        TestCluster cluster = Start(3);
+        TestNode first = cluster.RunUntilLeader();
+        cluster.Commit(first, "k", "v");
+        cluster.Isolate(first);
+        for (int i = 0; i < 3; i++)
+        {
+            _ = cluster.Write(first, "k", "lost").AsTask();
+        }
+
+        cluster.RunUntilReplaced(first);
+        cluster.Run(8000);
+        cluster.Commit(cluster.Leader, "k", "v");
+        Assert.Equal(first.Replica.Core.LastEntry.Index, cluster.Leader.Replica.Core.LastEntry.Index);
+        cluster.Heal();
+        cluster.RunUntilCaughtUp(first);
+        Assert.Equal(AdminResult.Done, cluster.Await(cluster.Leader.Replica.TransferLeadershipAsync(first.Id, cluster.NowMs + 5000)).Result);
+        cluster.Commit(first, "k", "v");
+
+        Assert.DoesNotContain([2L, 3, 4], first.Replica.View!.IsTimeInDoubt);
+    }
+
     private static long WriteAndReadTime(TestCluster cluster, TestNode node)
     {
         cluster.Commit(node, "k", "v");

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
@@ -54,6 +55,30 @@ public sealed class ReadReplicaTests
         Assert.Equal(RefusalReason.None, cluster.Await(cluster.Read(replica)));
         Assert.Equal(("last", 1, 1 << 30),
             (replica.Get("k"), replica.Replica.Counters.SnapshotsInstalled, leader.Replica.View!.Limits.MemoryQuotaBytes));
+    }
+
+    // Defect: a replica that was out of memory got no entries, and so never those that deleted its data.
+    [Fact]
+    public void ReadReplica_OutOfMemory_GetsOneSnapshotOnceTheStoreFits()
+    {
+        TestCluster cluster = new(1, options => options with { MemoryQuotaBytes = options.Raft.Id.Value == 1 ? 1 << 30 : 16 << 10 });
+        TestNode leader = cluster.RunUntilLeader();
+        cluster.Commit(leader, "k", new string('v', 20_000));
+        TestNode replica = Join(cluster);
+        replica.Replica.ReportMemory(isLow: true);
+        cluster.Run(1000);
+        cluster.Commit(leader, "k", "small");
+        cluster.Run(3000);
+        Assert.Equal(0, replica.Replica.Counters.SnapshotsInstalled);
+
+        cluster.Await(leader.Replica.WriteAsync(CompactCommand.Encode(leader.Replica.View!.Revision), cluster.NowMs + 5000));
+        cluster.Run(3000);
+        cluster.Commit(leader, "k", "later");
+        cluster.Run(3000);
+
+        Assert.Equal(("small", 1), (replica.Get("k"), replica.Replica.Counters.SnapshotsInstalled));
+        replica.Replica.ReportMemory(isLow: false);
+        cluster.RunUntilCaughtUp(replica);
     }
 
     private static TestNode Join(TestCluster cluster)

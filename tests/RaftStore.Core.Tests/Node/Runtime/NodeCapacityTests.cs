@@ -292,6 +292,57 @@ public sealed class NodeCapacityTests
         Assert.Equal(0, leader.Replica.View!.CompactedRevision);
     }
 
+    // Defect: a voter that missed one poll counted as a disk without space.
+    [Theory]
+    [InlineData(false, 1_500)]
+    [InlineData(false, 40_000)]
+    [InlineData(true, 5_000)]
+    public void History_OneDiskIsSmallAndAnotherVoterRestarts_IsKept(bool isLeader, int downMs)
+    {
+        TestCluster cluster = StartWithHistoryTooLargeForOneFollower();
+        TestNode away = isLeader ? cluster.Leader : cluster.Followers[1];
+
+        away.Kill();
+        cluster.Run(downMs);
+        away.Start();
+        cluster.Run(3000);
+
+        Assert.Equal(0, cluster.Leader.Replica.View!.CompactedRevision);
+    }
+
+    [Fact]
+    public void History_FillsASmallDiskWhileAnotherVoterStaysDown_GivesWay()
+    {
+        TestCluster cluster = StartWithHistoryTooLargeForOneFollower();
+        TestNode small = cluster.Followers[0];
+
+        cluster.Followers[1].Kill();
+        small.Disk.CapacityBytes = small.Disk.UsedBytes + (256 << 10);
+
+        cluster.RunUntil(() => cluster.Leader.Replica.View!.CompactedRevision > 0 && small.Status.HasLogSpace, "the small disk has space again");
+    }
+
+    [Theory]
+    [InlineData(1 << 20, long.MaxValue)]
+    [InlineData(0, 24 << 20)]
+    public void History_TenantWouldFillANodesQuotaOrDisk_IsKept(long nodeQuotaBytes, long diskBytes)
+    {
+        TestCluster cluster = new(1, options => options with { NodeQuotaBytes = nodeQuotaBytes });
+        TestNode node = cluster.RunUntilLeader();
+        node.Disk.CapacityBytes = diskBytes;
+        cluster.Run(100);
+        Assert.Equal(KvStatus.Done, Do(cluster, new SetQuotaCommand("t/"u8.ToArray(), 200_000).ToBytes()).Result.Status);
+
+        KvStatus status = KvStatus.Done;
+        for (int i = 0; i < 100 && status == KvStatus.Done; i++)
+        {
+            cluster.Run(20);
+            status = Do(cluster, TestCluster.Put("t/k", new string('x', 100_000))).Result.Status;
+        }
+
+        Assert.Equal((KvStatus.PrefixThrottled, 0), (status, node.Replica.View!.CompactedRevision));
+    }
+
     [Fact]
     public void History_SmallBesideKeysThatFillTheDisk_IsKept()
     {
@@ -335,6 +386,20 @@ public sealed class NodeCapacityTests
     };
 
     private static KvSetting SettingNamed(string name) => KvSetting.All.Single(setting => setting.Name == name);
+
+    private static TestCluster StartWithHistoryTooLargeForOneFollower()
+    {
+        TestCluster cluster = new(3, segmentBytes: 256 << 10);
+        TestNode leader = cluster.RunUntilLeader();
+        cluster.Followers[0].Disk.CapacityBytes = 6 << 20;
+        for (int i = 0; i < 100; i++)
+        {
+            cluster.Commit(leader, "k", new string('x', 21_000));
+            cluster.Run(50);
+        }
+
+        return cluster;
+    }
 
     private static void DeleteAllAndCompact(TestCluster cluster)
     {

@@ -78,6 +78,37 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
         Task WriteAsync(string connectionString) => File.WriteAllTextAsync(_file, $"ConnectionStrings:store={connectionString};Timeout=2m");
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Configuration_NamesAnotherUser_IsFollowedIfTheClusterKnowsThatUser(bool isKnown)
+    {
+        string next = _user + "-next";
+        HostApplicationBuilder builder = TestHosts.Builder(await node.Cluster.AddUserAsync(_user, "first", [_prefix]) + ";Timeout=2m;AttemptTimeout=2m");
+        builder.Configuration.AddIniFile(_file);
+        builder.AddRaftStoreClient("store");
+        using IHost host = await builder.StartAsync();
+        Assert.Equal(_user, await WriteAndReadAuthorAsync());
+        if (isKnown)
+        {
+            await node.Cluster.AddUserAsync(next, "second", [_prefix]);
+        }
+
+        await File.WriteAllTextAsync(_file, $"ConnectionStrings:store={node.Cluster.AnonymousConnectionString};User={next};Password=second");
+        ((IConfigurationRoot)builder.Configuration).Reload();
+
+        Assert.Equal(isKnown ? next : _user, await WriteAndReadAuthorAsync());
+        await node.Cluster.AddUserAsync(next, "second", [_prefix]);
+        await node.Client.Auth.DeleteUserAsync(_user);
+        Assert.Equal(next, await WriteAndReadAuthorAsync());
+
+        async Task<string?> WriteAndReadAuthorAsync()
+        {
+            await host.Get<IRaftStoreClient>().PutAsync(_prefix, "value");
+            return (await node.Client.GetAsync(_prefix, new ReadOptions { WithLastChange = true }))!.LastChange?.Author;
+        }
+    }
+
     [Fact]
     public async Task PasswordFile_ChangedBeforeTheCluster_IsNotUsedYet()
     {
