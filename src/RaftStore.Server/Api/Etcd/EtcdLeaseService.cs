@@ -1,3 +1,4 @@
+using System.Runtime.ExceptionServices;
 using Grpc.Core;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
@@ -56,9 +57,10 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         using CancellationTokenSource failed = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
         ConnectionMemory? memory = (call.MemoryOwner as ClientPipeWriter)?.Memory;
         Task responding = Task.CompletedTask;
+        ExceptionDispatchInfo? failure = null;
         try
         {
-            for (long count = 1; await requests.MoveNext(failed.Token); count++)
+            for (long count = 1; failure is null && await requests.MoveNext(failed.Token); count++)
             {
                 // The stream's own charge covers one renewal. So without memory, the stream only becomes slower.
                 bool isCharged = memory?.TryAddWork(RenewalBytes) != false;
@@ -75,21 +77,27 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         }
         finally
         {
-            await responding.SuppressThrowing();
+            await responding;
         }
 
-        await responding;
+        failure?.Throw();
 
         async Task RespondAsync(Task previous, long id, int chargedBytes)
         {
             try
             {
-                await responses.WriteAsync(await RenewInTurnAsync(call, id, previous), call.Cancelled);
+                LeaseKeepAliveResponse response = await RenewInTurnAsync(call, id, previous);
+                if (failure is null)
+                {
+                    await responses.WriteAsync(response, call.Cancelled);
+                }
             }
-            catch
+            catch (Exception exception)
             {
+                // If each renewal rethrew the error of the one before, the copies of its growing stack trace would take quadratic memory.
+                await previous;
+                failure ??= ExceptionDispatchInfo.Capture(exception);
                 await failed.CancelOnContextAsync();
-                throw;
             }
             finally
             {
