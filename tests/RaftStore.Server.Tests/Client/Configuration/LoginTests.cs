@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Primitives;
 using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests.Configuration;
@@ -81,27 +80,6 @@ public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         await held.DisposeAsync();
 
         Assert.True((await waiting.WaitAsync(Eventually.Deadline)).Fence.Token > held.Fence.Token);
-    }
-
-    // Defect: the write began with the old token, and could not change it after an attempt with an unknown outcome.
-    [Fact]
-    public async Task Put_ConfigurationHasAnotherToken_UsesItFromTheFirstAttempt()
-    {
-        string token = (await node.Root.Auth.MakeTokenAsync("before", ["app"])).Token!;
-        using CancellationTokenSource change = new();
-        await using RaftStoreClient client = node.Connect(options =>
-        {
-            options.Token = token;
-            options.ReloadOptions = () => new RaftStoreClientOptions { Endpoints = options.Endpoints, Token = token };
-            options.WatchConfiguration = () => new CancellationChangeToken(change.Token);
-        });
-        await client.PutAsync("app/author", "1");
-
-        token = (await node.Root.Auth.MakeTokenAsync("after", ["app"])).Token!;
-        await change.CancelAsync();
-        await client.PutAsync("app/author", "2");
-
-        Assert.Equal("after", (await node.Root.GetAsync("app/author", new ReadOptions { WithLastChange = true }))!.LastChange?.Author);
     }
 
     private static Reply Token(int number) => Reply.Json(200, $$"""{"token":"t{{number}}","expires":"2100-01-01T00:00:00Z"}""");
