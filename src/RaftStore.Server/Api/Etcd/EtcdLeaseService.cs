@@ -86,8 +86,8 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         {
             try
             {
-                LeaseKeepAliveResponse response = await RenewInTurnAsync(call, id, previous);
-                if (failure is null)
+                LeaseKeepAliveResponse response = await RenewInTurnAsync(call with { Cancelled = failed.Token }, id, previous);
+                if (!failed.IsCancellationRequested)
                 {
                     await responses.WriteAsync(response, call.Cancelled);
                 }
@@ -162,7 +162,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
         // A renewal in memory can overtake one that waits for the log. The client counts the TTL from the response, so it gets only the time that is left.
         long lateMs = node.Host.Clock.NowMs - renewedMs is > MaxLateMs and long waitedMs ? waitedMs : 0;
-        if (outcome.Result.Lease?.TtlMs - lateMs < KvLease.MinTtlMs)
+        if (outcome.Result.Lease?.TtlMs - lateMs < KvLease.MinTtlMs && !call.Cancelled.IsCancellationRequested)
         {
             outcome = await RenewAsync(call, id);
             lateMs = 0;
