@@ -56,6 +56,11 @@ round() {
     {"txn":{"success":[{"get":{"prefix":"plain/","limit":3}}]}}]}' "Idempotency-Key: txn-$1"
   call root POST /v3/kv/put '{"key":"dHhuL2E=","ignore_value":true}'
 
+  # A delete that the meter refuses.
+  call root PATCH /v1/cluster/settings '{"requestCostMax":10}'
+  call root DELETE "/v1/kv?prefix=plain/"
+  call root PATCH /v1/cluster/settings '{"requestCostMax":3000000}'
+
   # A counter that is created with a ttl and kept, and a value that is no number.
   call ada POST "/v1/increment?key=ada/count$1#[1-2]" '{"amount":-3,"ttl":"87600h"}'
   call root POST "/v1/increment?key=plain/$1/2" '{}'

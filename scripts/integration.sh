@@ -15,7 +15,7 @@
 #                 identity, and targets that hang, die or fill up
 #   Cells         kvctl mirror under faults and with a million keys, and the
 #                 procedures of docs/cells.md
-#   Costs         searches for requests that cost more than their estimate, for
+#   Costs         searches for requests that take more than their meter says, for
 #                 SEARCH_SECONDS=N (300) from SEED=N; SCENARIO=TEXT repeats one;
 #                 needs the native build, so it runs only if named
 #   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages

@@ -1,8 +1,11 @@
 using System.Text;
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Kv.Commands;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Limits;
@@ -54,6 +57,26 @@ public sealed class RequestCostTests : IAsyncLifetime
         Assert.Equal(30, (await _etcd.ListAsync("t/")).Count);
         Assert.True((await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Compare = [compare], Success = [delete] })).Succeeded);
         Assert.Equal(20, (await _etcd.CallAsync(EtcdMethods.DeleteRange, all)).Deleted);
+    }
+
+    [Fact]
+    public async Task LongRead_WhoseClientHasLeft_EndsWithItsTimeSlice()
+    {
+        KvOperations counts = new();
+        KvOperations nested = new();
+        for (int i = 0; i < 40; i++)
+        {
+            counts.Read(new Kv.RangeQuery(Kv.KeyRange.From(default)) { CountOnly = true });
+            nested.Transact(new KvTransaction([], counts, new()));
+        }
+
+        KvTransaction transaction = new([], nested, new());
+        KvService store = _server.Service<KvService>();
+        ServiceCallContext call = new(Caller.Cluster, RequiredPermission.Keys);
+        using ChangeOutcome whole = await store.TransactAsync(call, transaction);
+
+        Assert.Equal(40, whole.Result.Parts.Count);
+        await Assert.ThrowsAsync<OperationCanceledException>(() => store.TransactAsync(call with { Aborted = new(canceled: true) }, transaction).AsTask());
     }
 
     [Theory]
