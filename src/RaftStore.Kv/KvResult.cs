@@ -195,7 +195,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>Returns this result if its encoding fits in <paramref name="maxBytes"/>. If the result is too long, returns a short result with the status
     /// <see cref="KvStatus.ResultForgotten"/>.</summary>
     public KvResult LimitTo(int maxBytes)
-        => EncodedBytes <= maxBytes ? this : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null) { Cost = Cost };
+        => EncodedBytes <= maxBytes ? this
+            : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null) { Cost = Cost };
 
     /// <summary>Encodes the result for the node that forwarded the command.</summary>
     /// <exception cref="ArgumentException"><paramref name="target"/> is shorter than <see cref="EncodedBytes"/>.</exception>
@@ -278,14 +279,9 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         }
 
         long cost = 0;
-        if ((header[3] & CostFlag) != 0)
+        if ((header[3] & CostFlag) != 0 && !TryReadCost(ref source, out cost))
         {
-            if (!BinaryPrimitives.TryReadInt64LittleEndian(source, out cost) || cost <= 0)
-            {
-                return false;
-            }
-
-            source = source[sizeof(long)..];
+            return false;
         }
 
         KvItem? previous = null;
@@ -342,6 +338,17 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         RangeQuery query = read with { LastOrdinal = BinaryPrimitives.ReadInt32LittleEndian(source) };
         source = source[(DeferredHeaderBytes + length)..];
         return query;
+    }
+
+    private static bool TryReadCost(ref ReadOnlySpan<byte> source, out long cost)
+    {
+        if (!BinaryPrimitives.TryReadInt64LittleEndian(source, out cost))
+        {
+            return false;
+        }
+
+        source = source[sizeof(long)..];
+        return cost > 0;
     }
 
     private static bool TryReadParts(ref ReadOnlySpan<byte> source, uint count, int depthLeft, out KvResult[]? parts)

@@ -36,7 +36,7 @@ public sealed class KvSnapshotTests
         + "0C000000" + "04000000" + "C0C62D0000000000" + "0C000000" + "05000000" + "6400000000000000" + "0C000000" + "06000000" + "1900000000000000"
         + "0C000000" + "07000000" + "0100000000000000" + "0C000000" + "08000000" + "0000000000000000";
 
-    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "0B000000";
+    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "0C000000";
 
     private const int KeysAt = 112 + 16 + (8 * 16) + 16 + 8;
 
@@ -68,7 +68,7 @@ public sealed class KvSnapshotTests
     {
         const string Golden =
             // magic, rules version
-            "52534B56534E4150" + "0B000000" + "02000000" + GoldenRevisions
+            "52534B56534E4150" + "0C000000" + "02000000" + GoldenRevisions
             // dropped revision, events owed
             + "0500000000000000" + "0000000000000000" + GoldenNumbers
             // hash over the tables, state hash
