@@ -23,8 +23,8 @@ public sealed class KvOperations
     /// <summary>How many of the operations and comparisons in <see cref="Parts"/> may touch more than one key.</summary>
     internal int Ranges { get; private set; }
 
-    /// <summary>True if a nested transaction compares a range.</summary>
-    internal bool ComparesRanges { get; private set; }
+    /// <summary>The ranges that nested transactions compare.</summary>
+    internal IEnumerable<KeyRange> ComparedRanges { get; private set; } = [];
 
     /// <summary>The number of bytes that <see cref="Write"/> writes.</summary>
     internal int EncodedBytes { get; private set; }
@@ -60,7 +60,7 @@ public sealed class KvOperations
     public void Transact(KvTransaction transaction)
     {
         OnlyReads &= transaction.OnlyReads;
-        ComparesRanges |= transaction.ComparesRanges;
+        ComparedRanges = ComparedRanges.Concat(transaction.ComparedRanges);
         (Parts, Ranges) = (Parts + transaction.Parts, Ranges + transaction.Ranges);
         Add(transaction);
     }

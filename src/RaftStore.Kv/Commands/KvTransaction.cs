@@ -41,8 +41,9 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <summary>An upper bound on the number of range comparisons and range operations that this transaction runs, whichever branch is chosen.</summary>
     public int Ranges => compares.Count(compare => compare.Range is not null) + Math.Max(success.Ranges, failure.Ranges);
 
-    /// <summary>True if this transaction or a nested one compares a range.</summary>
-    public bool ComparesRanges => success.ComparesRanges || failure.ComparesRanges || compares.Any(compare => compare.Range is not null);
+    /// <summary>The ranges that this transaction and its nested ones compare.</summary>
+    public IEnumerable<KeyRange> ComparedRanges =>
+        compares.Select(compare => compare.Range).OfType<KeyRange>().Concat(success.ComparedRanges).Concat(failure.ComparedRanges);
 
     /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API
     /// accepts only plain transactions.</summary>

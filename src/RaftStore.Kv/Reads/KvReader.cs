@@ -132,6 +132,14 @@ public sealed class KvReader : IDisposable
             : throw new ArgumentException(error ?? "The transaction may write.", nameof(transaction));
     }
 
+    /// <summary>The keys that a range has in the store's latest state, which may be newer than the view; 0 if the store is disposed. Takes O(log n), and
+    /// checks no permission.</summary>
+    public long CountLatest(KeyRange range)
+    {
+        using StoreLock.LockScope scope = Store.Lock.Read();
+        return Store.ReclaimedRevision == long.MaxValue ? 0 : Store.CountLive(range);
+    }
+
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
     /// <param name="revision">The revision after which to start. The starting revision must be at least <c>FirstChange - 1</c>, and at most the view's
     /// revision.</param>

@@ -57,9 +57,6 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>All levels.</summary>
     public IReadOnlyList<PriorityLevel> Levels { get; }
 
-    /// <summary>The seats of a write that may use its whole allowance again and again, which only its meter can tell. Four of them fill the level.</summary>
-    public long SeatsOfUnknownCost => _writes.Limit / 4;
-
     /// <summary>Admits a write, or the ReadIndex of a linearizable read. The request starts at once if the concurrency limit allows it, and is queued
     /// otherwise.</summary>
     /// <param name="cost">See <see cref="RequestCost"/>.</param>

@@ -154,12 +154,7 @@ internal sealed class KvService(
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
             using KvReader? before = Replica.OpenReader();
-            long cost = RequestCost.Estimate(transaction, command.Length);
-            if (transaction.ComparesRanges)
-            {
-                cost = Math.Max(cost, fairness.SeatsOfUnknownCost);
-            }
-
+            long cost = RequestCost.Estimate(transaction, command.Length) + SeatsToCompare(transaction, before);
             ChangeOutcome written = await ProposeAsync(call, command, cost, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
             return Noted(WithReader(written, before));
         }
@@ -284,8 +279,19 @@ internal sealed class KvService(
         return command.ValueBytes <= HardLimits.MaxValueBytes ? null : ValueTooLong();
     }
 
-    /// <param name="command">A transaction or a range delete.</param>
-    /// <returns>The cost in this node's latest state; null while the node loads a snapshot.</returns>
+    /// <summary>A write's cost is known only once it is applied. But one that compares many keys must not be under way many times at once, so it takes
+    /// seats for them. Deletes need none, because each key is deleted only once.</summary>
+    private static long SeatsToCompare(KvTransaction transaction, KvReader? reader)
+    {
+        if (reader is null || transaction.Ranges == 0)
+        {
+            return 0;
+        }
+
+        // Further ranges take thousands of seats by their number.
+        return RequestCost.SeatsOf(transaction.ComparedRanges.Take(KvTransaction.MaxOperations).Sum(reader.CountLatest));
+    }
+
     private void Count(in KvResult result)
     {
         if (result.Cost > 0)

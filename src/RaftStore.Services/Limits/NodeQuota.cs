@@ -1,7 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
-using RaftStore.Services.Auth;
 
 namespace RaftStore.Services.Limits;
 

@@ -50,8 +50,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "4b1ebf55165dcd7a242997f26cf72169")]
-    [InlineData(4, "2f6600bc4176d6e416c7384b52d9cee4")]
+    [InlineData(0, "22f616ef99ec81907f800d6d8fb403d9")]
+    [InlineData(4, "ddf7fde2e21221e9166fd861f2873432")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds would disagree.

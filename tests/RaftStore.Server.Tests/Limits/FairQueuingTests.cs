@@ -173,11 +173,12 @@ public sealed class FairQueuingTests
         }
 
         (await server.Client.PostAsync("/v1/faults", Json("""{"stallLogMs":600000}"""))).EnsureSuccessStatusCode();
-        DeleteRangeRequest all = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l") };
-        Task first = greedy.CallAsync(EtcdMethods.DeleteRange, all);
-        await Eventually.HoldsAsync("the first delete has all seats", () => writes.Load.UsedSeats == writes.Limit);
-        Task second = greedy.CallAsync(EtcdMethods.DeleteRange, all);
-        await Eventually.HoldsAsync("the second delete is queued", () => writes.Load.Waiting == 1);
+        Compare every = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l"), Result = CompareResult.Greater };
+        TxnRequest all = new() { Compare = [every, every, every], Success = [new() { RequestPut = new() { Key = EtcdCaller.Bytes("y") } }] };
+        Task first = greedy.CallAsync(EtcdMethods.Txn, all);
+        await Eventually.HoldsAsync("the first transaction has all seats", () => writes.Load.UsedSeats == writes.Limit);
+        Task second = greedy.CallAsync(EtcdMethods.Txn, all);
+        await Eventually.HoldsAsync("the second transaction is queued", () => writes.Load.Waiting == 1);
         Task cheap = server.Client.PutAsync("/v1/kv/x", Json("x"));
         await Eventually.HoldsAsync("the put has a seat", () => writes.Load.UsedSeats == writes.Limit + 1);
 
@@ -186,7 +187,7 @@ public sealed class FairQueuingTests
     }
 
     [Fact]
-    public async Task Revert_WhileTheLogHangs_HoldsASeatForEachKeyAndForItsBytes()
+    public async Task Revert_WhileTheLogHangs_HoldsSeatsForItsKeysAndBytes()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"), ("enable-fault-injection", "true"));
         using EtcdCaller etcd = new(server.BaseAddress);
@@ -202,7 +203,7 @@ public sealed class FairQueuingTests
         long seats = writes.Load.UsedSeats;
         (await server.Client.DeleteAsync("/v1/faults")).EnsureSuccessStatusCode();
 
-        Assert.Equal((1 + 10 + 20, HttpStatusCode.OK), (seats, (await revert).StatusCode));
+        Assert.Equal((1 + (10 * (8 + 32) / 16), HttpStatusCode.OK), (seats, (await revert).StatusCode));
     }
 
     [Fact]
