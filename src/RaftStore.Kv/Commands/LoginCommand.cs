@@ -15,7 +15,7 @@ namespace RaftStore.Kv.Commands;
 /// 24  i64  the user's number
 /// 32  i64  the revision of the password
 /// 40  i64  when the login ends
-/// 48  i64  the time; 0 only extends a login that still exists
+/// 48  i64  the time; 0 only extends a login that has not ended
 /// </code>
 /// </remarks>
 public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICommand<LoginCommand>, IKvCommand
@@ -29,7 +29,7 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
     /// <inheritdoc/>
     public static byte Kind => 18;
 
-    /// <summary>Extends a login, if it still exists.</summary>
+    /// <summary>Extends a login, unless it has ended.</summary>
     public static LoginCommand Extend(LoginSession login) => new(login, NowMs: 0);
 
     /// <inheritdoc/>
@@ -62,7 +62,9 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
         // A full store still accepts logins, so that an operator can free space.
         KvState state = entry.State;
         LoginTable logins = state.Tables.Get<LoginTable>();
-        if (NowMs > 0 || logins.Contains(Login.Hash))
+
+        // A follower that lags may ask to extend a login that the cluster has already refused.
+        if (NowMs > 0 || logins.ExpiryOf(Login.Hash) > state.Attribution.TimeMs)
         {
             logins.RemoveExpired(NowMs, MaxRemovals);
             bool isNew = logins.Remove(Login.Hash) != Login.Account;

@@ -107,8 +107,13 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             }
             else if (CommandLayout.TryRead(command.Span, out ReadRangeCommand read) && !read.Query.Range.IsOneKey)
             {
-                // The transaction's earlier puts may lie in the range.
+                // The transaction's earlier puts may lie in the range. So may the changes that a read of the past must undo.
                 meter.Charge(read.Query.KeysToRead(store.CountLive(read.Query.Range) + puts));
+                if (read.Query.Revision != 0)
+                {
+                    meter.Charge(store.Events.End - store.FindEventAfter(ChangeId.EndOf(read.Query.Revision)));
+                }
+
                 yield return null;
             }
         }

@@ -37,7 +37,8 @@ internal sealed class LoginTable : StateTable
 
     internal override TableView Freeze() => _view ??= new LoginsView(_logins, _sum, _evictions);
 
-    internal bool Contains(UInt128 hash) => _logins.ContainsKey(hash);
+    /// <summary>When a login expires, in milliseconds since 1970; 0 if there is no such login.</summary>
+    internal long ExpiryOf(UInt128 hash) => _logins.GetValueOrDefault(hash).ExpiresMs;
 
     internal int CountOf(long account) => _byAccount.GetValueOrDefault(account)?.Count ?? 0;
 

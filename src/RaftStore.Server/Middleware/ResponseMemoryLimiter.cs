@@ -33,9 +33,28 @@ internal static class ResponseMemoryLimiter
         // A transaction reserves for each of its ranges. With a permit for each, it would end up waiting for its own memory.
         MemoryLimiter.Permit? held = bytes == 0 ? null : context.Features.Get<MemoryLimiter.Permit>();
         long totalBytes = bytes + (held?.Bytes ?? 0);
-        return totalBytes > responses.MaxPermitBytes ? TooLarge
-            : bytes == 0 || held?.TryGrowTo(totalBytes) == true ? null
-            : Keep(context, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
+        if (totalBytes > responses.MaxPermitBytes)
+        {
+            return TooLarge;
+        }
+
+        if (bytes == 0 || held?.TryGrowTo(totalBytes) == true)
+        {
+            return null;
+        }
+
+        // While the client keeps reading its earlier responses, this one's turn will come.
+        object owner = OwnerOf(context);
+        while (true)
+        {
+            long? sentBytes = (owner as IEvictable)?.SentBytes;
+            MemoryLimiter.Permit? permit = await responses.AcquireAsync(owner, bytes, Timeout, context.RequestAborted);
+            bool isReading = (owner as IEvictable)?.SentBytes - sentBytes >= Math.Max(bytes, ChunkBytes);
+            if (permit is not null || !isReading)
+            {
+                return Keep(context, permit);
+            }
+        }
     }
 
     /// <summary>Charges already allocated response memory to the budget. If the budget is exhausted, the request fails at once, because waiting would keep the

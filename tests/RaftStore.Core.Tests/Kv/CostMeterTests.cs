@@ -23,6 +23,7 @@ public sealed class CostMeterTests : IDisposable
     [InlineData("compare long values", 400)]
     [InlineData("delete", 10)]
     [InlineData("read and delete twice", 20)]
+    [InlineData("read the past", 12)]
     [InlineData("revert", 16)]
     public void Write_OnNodesWithDifferentDebris_HasTheSameCostAndOutcome(string kind, int cost)
     {
@@ -136,10 +137,13 @@ public sealed class CostMeterTests : IDisposable
 
     private static void SetLimit(KvStore store, long limit) => store.ApplyNext(SettingsCommand.Encode([new(KvSetting.Find("requestCostMax")!, limit)]));
 
-    private static byte[] CommandOf(string kind, long revertsTo)
+    private static byte[] CommandOf(string kind, long pastRevision)
     {
         KvOperations put = new();
         put.Put(new PutCommand("other"u8, "v"u8));
+        KvOperations past = new();
+        past.Read(new RangeQuery(All) { Revision = pastRevision });
+        past.Put(new PutCommand("other"u8, "v"u8));
         KvOperations ranges = new();
         ranges.Read(new RangeQuery(All));
         ranges.Delete(new DeleteRangeCommand(All));
@@ -149,7 +153,8 @@ public sealed class CostMeterTests : IDisposable
             "compare" => new KvTransaction([EveryKey, EveryKey, EveryKey], put, failure: ranges).Encode(),
             "compare long values" => new KvTransaction([EveryKey with { Target = KvCompareTarget.Value, Value = new byte[3 << 10] }], put, new()).Encode(),
             "delete" => DeleteRangeCommand.Encode(All),
-            "revert" => new RevertCommand(All.Start, revertsTo).Encode(),
+            "read the past" => new KvTransaction([], past, new()).Encode(),
+            "revert" => new RevertCommand(All.Start, pastRevision).Encode(),
             _ => new KvTransaction([], ranges, new()).Encode(),
         };
         return command.ToArray();

@@ -120,7 +120,7 @@ public sealed class KvStoreTests
         Assert.Equal(new KvResult(KvStatus.Done, 6, 0, 2, null) { Cost = 2 }, Apply(DeleteRangeCommand.Encode(Bytes.Range("b", "d"))));
         Assert.Equal(["a", "d"], Keys(6));
         Assert.Equal(["a", "b", "c", "d"], Keys(5));
-        Assert.Equal(new KvResult(KvStatus.Done, 7, 0, 2, null), Apply(DeleteRangeCommand.Encode(Bytes.Range("", null))));
+        Assert.Equal(new KvResult(KvStatus.Done, 7, 0, 2, null) { Cost = 2 }, Apply(DeleteRangeCommand.Encode(Bytes.Range("", null))));
         Assert.Equal(0, _store.Current.KeyCount);
     }
 

@@ -60,15 +60,12 @@ internal sealed record Usage(long Cost, string? Refusal, long RequestBytes, long
     public override string ToString() => $"cost {Cost}, {RequestBytes} B in, {ResponseBytes} B out: CPU {CpuMs:F0} ms, blocking {BlockingMs:F0} ms, "
         + $"{AllocatedBytes / (1 << 20):F0} MiB allocated, memory +{RisenBytes >> 20} MiB{(Refusal is null ? "" : $", refused: {Refusal}")}";
 
-    /// <summary>The work without a limit (docs/reference/limits.md): one pass of a list or of a write's read of the past,
-    /// and each change once for each watch that covers it.</summary>
+    /// <summary>The work without a limit (docs/reference/limits.md): one pass of a list, and each change once for each watch that covers it.</summary>
     private static long UnlimitedKeys(Scenario scenario) => scenario.Call switch
     {
         Call.List => scenario.History * scenario.RangeKeys / scenario.Keys,
         Call.Watch => (scenario[Factor.Watches] * KeysPerNewWatch)
             + (scenario.Has(Factor.InThePast) ? scenario[Factor.Watches] * scenario.History / scenario.Prefixes : 0),
-        Call.Txn when scenario.Has(Factor.InThePast) && scenario.Changes > 0 =>
-            (scenario[Factor.Reads] * scenario.History * scenario.RangeKeys / scenario.Keys) + (scenario[Factor.Watches] * scenario.Changes),
         _ => scenario.Has(Factor.WatchElsewhere) ? 0 : scenario[Factor.Watches] * scenario.Changes / scenario.Prefixes,
     };
 }

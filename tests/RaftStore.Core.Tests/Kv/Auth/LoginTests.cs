@@ -46,6 +46,20 @@ public sealed class LoginTests
         Assert.Equal(new LoginEvictions(20, Ada, Share), Logins.Evictions);
     }
 
+    [Theory]
+    [InlineData(TtlMs, 2 * TtlMs)]
+    [InlineData(TtlMs + 1, TtlMs + 1)]
+    public void Extension_FromALateFollower_DoesNotReviveALogin(long nowMs, long expiresMs)
+    {
+        LoginSession login = LogIn(Ada, 1)[0];
+        _store.ApplyNext(new SetClockCommand(nowMs).Encode().Span);
+
+        Apply(LoginCommand.Extend(login with { ExpiresMs = 2 * TtlMs }));
+
+        Assert.True(Logins.TryFind(login.Hash, out LoginSession stored));
+        Assert.Equal(expiresMs, stored.ExpiresMs);
+    }
+
     [Fact]
     public void Logins_FloodOfOneUser_EndNoneOfAnother()
     {

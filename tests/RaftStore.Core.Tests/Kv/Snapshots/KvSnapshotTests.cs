@@ -72,7 +72,7 @@ public sealed class KvSnapshotTests
             // dropped revision, events owed
             + "0500000000000000" + "0000000000000000" + GoldenNumbers
             // hash over the tables, state hash
-            + "8DA2F885C49B28EE01FC8EDDF91E3514" + "C4917A848399EDC56D03C8779DC044F1"
+            + "8DA2F885C49B28EE01FC8EDDF91E3514" + "5C91E8236E461B88211CA1B0B4B66BB0"
             + GoldenSettings
             + GoldenRules
             + GoldenKeys;
