@@ -86,6 +86,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
         int prefixes = 1 + _random.Below(Prefixes.Length);
         LeaseBinding lease = _random.OneIn(2) && (await Client.WriteAsync(new GrantLeaseCommand(0, _random.Between(1_000, 20_000)))).Result.Lease is { } granted
             ? LeaseBinding.Of(granted.Id) : LeaseBinding.None;
+        Moment before = Moment.FromRevision(context.Reference.View.Revision);
         for (int key = HotKeys; key < MaxKeys && MayGoOn;)
         {
             KvOperations puts = new();
@@ -96,6 +97,12 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
 
             _requestsLeft -= 10;
             await Client.WriteAsync(new KvTransaction([], puts, new KvOperations()));
+
+            // A revert of all the keys would cost too much.
+            if (key == HotKeys + 300 && _random.OneIn(2))
+            {
+                await RevertAsync(before);
+            }
         }
 
         context.World.Coverage.Hit("store had thousands of keys", context.Reference.View.KeyCount > 2000 ? 1 : 0);
@@ -201,8 +208,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
             : Moment.FromRevision(_random.Between(context.Reference.View.CompactedRevision, context.Reference.View.Revision));
         if (_random.OneIn(2))
         {
-            RevertResponse? reverted = (await Client.RevertAsync(Prefix, moment, unchangedSince: null)).Value;
-            context.World.Coverage.Hit("revert of hundreds of keys", reverted?.Puts + reverted?.Deletes > 200 ? 1 : 0);
+            await RevertAsync(moment);
             return;
         }
 
@@ -213,6 +219,12 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
             SimAssert.That(Prefixes.Any(prefix => key.StartsWith(prefix)), $"the history shows {key} to {Client.User}");
         }
     });
+
+    private async Task RevertAsync(Moment moment)
+    {
+        RevertResponse? reverted = (await Client.RevertAsync(Prefix, moment, unchangedSince: null)).Value;
+        context.World.Coverage.Hit("revert of hundreds of keys", reverted?.Puts + reverted?.Deletes > 200 ? 1 : 0);
+    }
 
     private async Task RenewAsync()
     {
