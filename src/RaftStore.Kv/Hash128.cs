@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using System.Runtime.InteropServices;
 #pragma warning disable RS0030 // Nothing of System.IO may be used here; this namespace below it hashes bytes in memory.
 
 namespace RaftStore.Kv;
@@ -11,12 +12,13 @@ internal static class Hash128
 
     internal static UInt128 Of(ReadOnlySpan<ulong> numbers)
     {
-        Span<byte> bytes = stackalloc byte[numbers.Length * sizeof(ulong)];
-        for (int i = 0; i < numbers.Length; i++)
+        if (BitConverter.IsLittleEndian)
         {
-            BinaryPrimitives.WriteUInt64LittleEndian(bytes[(i * sizeof(ulong))..], numbers[i]);
+            return Of(MemoryMarshal.AsBytes(numbers));
         }
 
-        return Of(bytes);
+        ulong[] swapped = new ulong[numbers.Length];
+        BinaryPrimitives.ReverseEndianness(numbers, swapped);
+        return Of(MemoryMarshal.AsBytes(swapped.AsSpan()));
     }
 }

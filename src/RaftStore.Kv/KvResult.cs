@@ -87,7 +87,8 @@ public enum KvStatus : byte
     /// <summary>The result of an increment does not fit into a 64-bit integer; nothing changed.</summary>
     Overflow = 25,
 
-    /// <summary>The prefix of <see cref="KvResult.Quota"/> has added history too fast; nothing changed. The write can succeed later.</summary>
+    /// <summary>The prefix of <see cref="KvResult.Quota"/> has added history too fast; nothing changed. <see cref="KvResult.Version"/> is the wait in seconds,
+    /// which other busy prefixes can lengthen.</summary>
     PrefixThrottled = 26,
 }
 

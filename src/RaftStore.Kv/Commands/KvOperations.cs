@@ -4,6 +4,7 @@ namespace RaftStore.Kv.Commands;
 public sealed class KvOperations
 {
     private readonly List<ReadOnlyMemory<byte>> _commands = [];
+    private List<KvTransaction>? _nested;
 
     /// <summary>The number of operations in this branch.</summary>
     public int Count => _commands.Count;
@@ -24,7 +25,7 @@ public sealed class KvOperations
     internal int Ranges { get; private set; }
 
     /// <summary>The ranges that nested transactions compare.</summary>
-    internal IEnumerable<KeyRange> ComparedRanges { get; private set; } = [];
+    internal IEnumerable<KeyRange> ComparedRanges => _nested?.SelectMany(transaction => transaction.ComparedRanges) ?? [];
 
     /// <summary>The number of bytes that <see cref="Write"/> writes.</summary>
     internal int EncodedBytes { get; private set; }
@@ -60,9 +61,26 @@ public sealed class KvOperations
     public void Transact(KvTransaction transaction)
     {
         OnlyReads &= transaction.OnlyReads;
-        ComparedRanges = ComparedRanges.Concat(transaction.ComparedRanges);
+        _nested ??= [];
+        _nested.Add(transaction);
         (Parts, Ranges) = (Parts + transaction.Parts, Ranges + transaction.Ranges);
         Add(transaction);
+    }
+
+    /// <inheritdoc cref="KvTransaction.LeasedKeys"/>
+    internal List<(ReadOnlyMemory<byte> Key, long Lease)> FindLeasedKeys()
+    {
+        List<(ReadOnlyMemory<byte>, long)> found = [];
+        foreach (ReadOnlyMemory<byte> command in _commands)
+        {
+            if (CommandLayout.TryRead(command.Span, out PutCommand put) && put.Lease.Kind == LeaseBindingKind.Existing)
+            {
+                found.Add((PutCommand.KeyOf(command), put.Lease.Number));
+            }
+        }
+
+        _nested?.ForEach(transaction => found.AddRange(transaction.LeasedKeys));
+        return found;
     }
 
     /// <summary>Encodes the operations at the start of a span.</summary>

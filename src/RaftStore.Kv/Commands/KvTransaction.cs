@@ -45,6 +45,9 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     public IEnumerable<KeyRange> ComparedRanges =>
         compares.Select(compare => compare.Range).OfType<KeyRange>().Concat(success.ComparedRanges).Concat(failure.ComparedRanges);
 
+    /// <summary>The keys of the puts that name a lease, with its id. Nested transactions are included.</summary>
+    public IEnumerable<(ReadOnlyMemory<byte> Key, long Lease)> LeasedKeys => success.FindLeasedKeys().Concat(failure.FindLeasedKeys());
+
     /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API
     /// accepts only plain transactions.</summary>
     /// <returns>The error, or null.</returns>

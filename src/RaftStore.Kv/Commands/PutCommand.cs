@@ -200,7 +200,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
         if (!entry.HasCheckedQuota && state.Throttle.Check(Key) is { } throttled)
         {
-            return entry.Unchanged(KvStatus.PrefixThrottled) with { Quota = throttled };
+            return throttled;
         }
 
         if (!entry.HasCheckedQuota && !state.HasCapacityFor(GrowthBytes(was)))

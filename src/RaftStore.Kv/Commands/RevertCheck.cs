@@ -61,7 +61,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
             }
             else if (target is not null && _state.Throttle.Check(current.Key) is { } throttled)
             {
-                _refusal = entry.Unchanged(KvStatus.PrefixThrottled) with { Quota = throttled };
+                _refusal = throttled;
             }
 
             Count(current.Key, current.IsTombstone ? 0 : current.StoredBytes, target?.StoredBytes ?? 0);

@@ -66,9 +66,11 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
 
         // A lease must always be able to end, so its keys are charged but never refused.
         entry.Meter.Charge(lease.KeySet.Count);
+        IndexNode? likelyLeaf = null;
         foreach (byte[] key in lease.KeySet)
         {
-            KeyLookupResult held = state.Versions.Find(key);
+            KeyLookupResult held = state.Versions.Find(key, likelyLeaf);
+            likelyLeaf = held.After.Leaf;
             KvInvariant.Check(held.Live?.Stamp.Lease == lease.Id, "a lease held a key that does not belong to it");
             state.Delete(held, hasExpired ? lease.Id : 0);
             yield return null;

@@ -84,7 +84,7 @@ internal readonly record struct TransactionCommand(TransactionPlan Plan) : IComm
         KvStatus status = cost.Status;
         if (status != KvStatus.Done)
         {
-            entry.Result = status == KvStatus.TooCostly ? entry.Meter.Refusal(state.Revision) : entry.Unchanged(status) with { Quota = cost.Exceeded };
+            entry.Result = status == KvStatus.TooCostly ? entry.Meter.Refusal(state.Revision) : cost.QuotaRefusal ?? entry.Unchanged(status);
             yield break;
         }
 

@@ -33,8 +33,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
     internal KvStatus Status { get; private set; }
 
-    /// <summary>After <see cref="Check"/>: the prefix quota that the transaction would exceed, or null.</summary>
-    internal PrefixQuota? Exceeded { get; private set; }
+    /// <summary>After <see cref="Check"/>: the result if a prefix quota refuses the transaction; otherwise null.</summary>
+    internal KvResult? QuotaRefusal { get; private set; }
 
     /// <summary>The budget for the items that range operations return inline in the result. Valid only after <see cref="Check"/>.</summary>
     internal ResultSizeBudget Inline
@@ -74,8 +74,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
                 yield return pause;
             }
 
-            Exceeded = quotas.Exceeded;
-            Status = quotas.Status;
+            QuotaRefusal = quotas.Refusal;
+            Status = QuotaRefusal?.Status ?? KvStatus.Done;
         }
 
         if (meter.IsExceeded)

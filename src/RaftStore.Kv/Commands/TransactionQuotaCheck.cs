@@ -16,19 +16,15 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
     private readonly SortedSet<KeySizeChange> _puts = new(ByKey);
     private readonly List<KeyRange> _deletes = [];
 
-    /// <summary>After <see cref="Check"/>: the quota that the transaction would exceed, or null.</summary>
-    internal PrefixQuota? Exceeded { get; private set; }
-
-    /// <summary>After <see cref="Check"/>: why <see cref="Exceeded"/> refuses the transaction, or <see cref="KvStatus.Done"/>.</summary>
-    internal KvStatus Status { get; private set; }
+    /// <summary>After <see cref="Check"/>: the result if a quota refuses the transaction; otherwise null.</summary>
+    internal KvResult? Refusal { get; private set; }
 
     /// <summary>Checks the chosen branch lazily, one step per yield. Deleted keys are measured only if the puts alone would exceed a quota.</summary>
     internal IEnumerable Check(TransactionBranch branch)
     {
         Add(branch);
-        if (Exceeded is not null)
+        if (Refusal is not null)
         {
-            Status = KvStatus.PrefixThrottled;
             yield break;
         }
 
@@ -64,8 +60,7 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
 
             if (!meter.Allows(growth))
             {
-                Exceeded = state.Quotas.Refuse(meter);
-                Status = KvStatus.PrefixQuotaReached;
+                Refusal = new KvResult(KvStatus.PrefixQuotaReached, state.Revision, 0, 0, null) { Quota = state.Quotas.Refuse(meter) };
                 yield break;
             }
         }
@@ -100,7 +95,7 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
             else if (CommandLayout.TryRead(command.Span, out PutCommand put) && state.Quotas.Innermost(put.Key) is not null)
             {
                 // A put adds history even if a later operation deletes its key.
-                Exceeded ??= state.Throttle.Check(put.Key);
+                Refusal ??= state.Throttle.Check(put.Key);
                 int bytesBefore = state.Versions.Find(put.Key, branch.LikelyLeaves?[i]).Live?.StoredBytes ?? 0;
                 KeySizeChange written = new(PutCommand.KeyOf(command), bytesBefore, put.BytesAfter(bytesBefore));
                 _puts.Remove(written);

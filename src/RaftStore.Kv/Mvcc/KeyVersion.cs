@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
@@ -82,6 +83,13 @@ internal readonly struct KeyVersion
         Stamp = new VersionMetadata(version == 0 ? 0 : revision - age, revision, version, lease, timeMs, ordinal, attribution);
     }
 
+    private KeyVersion(Arena arena, long address, in VersionMetadata stamp)
+    {
+        _arena = arena;
+        Address = address;
+        Stamp = stamp;
+    }
+
     internal long Address { get; }
 
     internal VersionMetadata Stamp { get; }
@@ -153,10 +161,15 @@ internal readonly struct KeyVersion
     /// <summary>Returns the version as a <see cref="KvItemSpan"/>, without copying its key or value.</summary>
     internal KvItemSpan AsSpan()
     {
+        if (IsTombstone)
+        {
+            ReadOnlySpan<byte> key = Key;
+            return new KvItemSpan(key, key.Length, Stamp);
+        }
+
         ReadOnlySpan<byte> record = _arena[Address];
-        ReadOnlySpan<byte> stored = IsTombstone ? Key : record[record[3]..];
         bool isCompressed = (BinaryPrimitives.ReadInt32LittleEndian(record) & CompressedFlag) != 0;
-        return new KvItemSpan(stored, IsTombstone ? stored.Length : KeyBytesOf(record), Stamp, isCompressed);
+        return new KvItemSpan(record[record[3]..], KeyBytesOf(record), Stamp, isCompressed);
     }
 
     /// <summary>Copies the version, so that the result stays valid after memory is reclaimed.</summary>
@@ -187,7 +200,7 @@ internal readonly struct KeyVersion
         header[..length].CopyTo(record);
         key.CopyTo(record[length..]);
         value.CopyTo(record[(length + key.Length)..]);
-        return new KeyVersion(arena, address);
+        return new KeyVersion(arena, address, stamp);
     }
 
     internal static void WriteVarint(Span<byte> header, ref int at, long number)
@@ -201,6 +214,7 @@ internal readonly struct KeyVersion
         header[at++] = (byte)rest;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static long ReadVarint(ReadOnlySpan<byte> record, ref int at)
     {
         long number = 0;

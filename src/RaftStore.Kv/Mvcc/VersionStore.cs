@@ -29,7 +29,13 @@ internal sealed class VersionStore : IDisposable
 
     private const int RecentEvents = 32;
 
+    /// <summary>How far <see cref="SlotOf"/> looks around its last result.</summary>
+    private const int NearSlots = 4;
+
     private readonly Arena _arena;
+
+    // Only a hint: the leaf may have changed since, or left the index, which empties it.
+    private IndexCursor _lastSlot = new(new LeafNode(), 0);
 
     /// <param name="segmentBytes">Tests choose small segments, so that records move often.</param>
     internal VersionStore(int segmentBytes = Arena.DefaultSegmentBytes)
@@ -99,6 +105,9 @@ internal sealed class VersionStore : IDisposable
     internal KeyVersion? FindReplaced(ReadOnlySpan<byte> key, in VersionMetadata stamp)
         => stamp.Version == 1 ? null : Find(key, stamp.Id with { Ordinal = stamp.Ordinal - 1 });
 
+    /// <summary>True if the version's key has no later one. Only the writer may call this.</summary>
+    internal bool IsNewest(in KeyVersion version) => SlotOf(version).Slot.State != VersionState.Superseded;
+
     /// <summary>Adds a key's next version.</summary>
     /// <param name="was">The result of <c>Find</c> for the key.</param>
     /// <param name="stamp">The new version's metadata, whose change id must be after that of the key's newest version. To append a tombstone, the key must
@@ -109,13 +118,14 @@ internal sealed class VersionStore : IDisposable
     internal KeyVersion Append(
         in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isEvent = true, bool isCompressed = false)
     {
-        KvInvariant.Check(was.Newest is not { } newest || stamp.Id.IsAfter(newest.Stamp.Id), "a key was written twice by one change");
-        KvInvariant.Check(was.IsLive || !stamp.IsTombstone, "a key that does not exist was deleted");
+        KeyVersion older = was.Newest.GetValueOrDefault();
+        KvInvariant.Check(was.Newest is null || stamp.Id.IsAfter(older.Stamp.Id), "a key was written twice by one change");
+        KvInvariant.Check(!stamp.IsTombstone || older.Version > 0, "a key that does not exist was deleted");
         KeyVersion version = stamp.IsTombstone
-            ? KeyVersion.CreateTombstone(_arena, was.Newest!.Value.Address, stamp) : KeyVersion.Create(_arena, key, value, stamp, isCompressed);
-        if (was.Newest is { Address: var older })
+            ? KeyVersion.CreateTombstone(_arena, older.Address, stamp) : KeyVersion.Create(_arena, key, value, stamp, isCompressed);
+        if (was.Newest is not null)
         {
-            VersionIndex.Replace(was.After.Previous!.Value, new IndexSlot(older, VersionState.Superseded), stamp.ModRevision);
+            VersionIndex.Replace(was.After.Previous!.Value, new IndexSlot(older.Address, VersionState.Superseded), stamp.ModRevision);
         }
 
         Index.Insert(was.After, new IndexSlot(version.Address, stamp.IsTombstone ? VersionState.Deleted : VersionState.Live), stamp.ModRevision);
@@ -189,7 +199,7 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>True if the event log has an event that is older than the given revision.</summary>
-    internal bool HasEventsBefore(long revision) => Events.Start < Events.End && EventAt(Events.Start).ModRevision < revision;
+    internal bool HasEventsBefore(long revision) => Events.Start < Events.End && IdAt(Events[Events.Start]).Revision < revision;
 
     /// <summary>Removes the oldest event, and frees the version that it replaced. If the event is a deletion, its tombstone is freed too.</summary>
     internal void ReclaimOldestEvent()
@@ -246,11 +256,24 @@ internal sealed class VersionStore : IDisposable
         => position.Previous is { } at && at.Leaf.Heads.MayEqual(at.Position, key) && KeyVersion.KeyAt(_arena, at.Slot.Address).SequenceEqual(key)
             ? this[at.Slot.Address] : null;
 
+    /// <summary>The keys of a range delete are dropped in their order, so a slot is often near the last one.</summary>
     private IndexCursor SlotOf(in KeyVersion version)
     {
+        ReadOnlySpan<IndexSlot> slots = _lastSlot.Leaf.Slots;
+        int end = Math.Min(slots.Length, _lastSlot.Position + NearSlots + 1);
+        for (int position = Math.Max(0, _lastSlot.Position - NearSlots); position < end; position++)
+        {
+            if (slots[position].Address == version.Address)
+            {
+                _lastSlot = _lastSlot with { Position = position };
+                return _lastSlot;
+            }
+        }
+
         IndexCursor? at = Index.Seek(version.Key, version.Stamp.Id).Previous;
         KvInvariant.Check(at?.Slot.Address == version.Address, "the arena holds a version that the index does not hold");
-        return at!.Value;
+        _lastSlot = at!.Value;
+        return _lastSlot;
     }
 
     private void Remove(IndexCursor at)

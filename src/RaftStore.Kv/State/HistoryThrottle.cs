@@ -2,36 +2,49 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.State;
 
-/// <summary>Limits how fast the prefixes with a quota add history, so that none of them pushes out everybody's. It is a leaky bucket that they share in equal
-/// parts, and uses only replicated values (ADR 51).</summary>
+/// <summary>Keeps the prefixes with a quota from pushing out everybody's history. What they add is first their own debt, and counts towards history's share
+/// only as time pays it off. It is a leaky bucket that uses only replicated values (ADR 51).</summary>
 internal sealed class HistoryThrottle(KvState state)
 {
-    /// <summary>In this time, debts of half the room are paid off. Kubernetes keeps its history as long. A longer time would lower the rate of every tenant,
-    /// and lengthen the wait after a large deletion.</summary>
+    /// <summary>In this time, debts of half the room are paid off. Kubernetes keeps its history as long. A longer time would lower the rate of every
+    /// tenant.</summary>
     private const long WindowSeconds = 300;
 
-    /// <summary>The bytes that history may take. The lower bound leaves tenants a useful rate in a store that is nearly full.</summary>
-    private long RoomBytes
+    /// <summary>The history that does not count towards its share yet. A cluster that keeps no history has none to protect.</summary>
+    internal long DebtBytes => state.Limits.HistoryPercent == 0 ? 0 : state.Quotas.DebtBytes;
+
+    /// <summary>The bytes that the keys leave free. The lower bound leaves tenants a useful rate in a store that is nearly full.</summary>
+    private long FreeBytes
     {
         get
         {
             long quotaBytes = Math.Min(state.Limits.EffectiveQuotaBytes, state.Limits.SpaceQuotaBytes);
-            return Math.Min(state.Limits.MaxHistoryBytes, Math.Max(quotaBytes - state.LiveBytes, quotaBytes / 16));
+            return Math.Max(quotaBytes - state.LiveBytes, quotaBytes / 16);
         }
     }
 
+    /// <summary>The bytes that history may take, apart from the debts.</summary>
+    private long RoomBytes => Math.Min(state.Limits.MaxHistoryBytes, FreeBytes);
+
+    private long PaidBytesPerSecond => Math.Max(1, RoomBytes / 2 / Math.Clamp(state.Limits.HistoryAgeMs / 1000, 1, WindowSeconds));
+
     /// <summary>Checks a put. Its size does not matter, so that every put can succeed after a wait.</summary>
-    /// <returns>The key's quota, if that owes more than its part of a quarter of the room; otherwise null.</returns>
-    internal PrefixQuota? Check(ReadOnlySpan<byte> key)
+    /// <returns>The refusal, if the key's quota owes too much; otherwise null.</returns>
+    internal KvResult? Check(ReadOnlySpan<byte> key)
     {
-        QuotaTable quotas = state.Quotas;
-        if (quotas.Debtors == 0 || quotas.Innermost(key) is not { } meter)
+        if (DebtBytes == 0 || state.Quotas.Innermost(key) is not { } meter)
         {
             return null;
         }
 
-        long debtBytes = Math.Min(meter.DebtBytes, state.HistoryBytes);
-        return debtBytes > RoomBytes / 4 / quotas.Debtors ? quotas.Refuse(meter) : null;
+        long excessBytes = Math.Min(meter.DebtBytes, state.HistoryBytes) - MaxDebtOf(meter);
+        if (excessBytes <= 0)
+        {
+            return null;
+        }
+
+        long waitSeconds = 1 + (excessBytes / PaidBytesPerSecond);
+        return new KvResult(KvStatus.PrefixThrottled, state.Revision, Version: waitSeconds, 0, null) { Quota = state.Quotas.Refuse(meter) };
     }
 
     /// <summary>Pays off debts for each second of cluster time that has begun. Nobody owes more history than exists, so a compaction ends the debts.</summary>
@@ -43,8 +56,16 @@ internal sealed class HistoryThrottle(KvState state)
             return;
         }
 
-        long windowSeconds = Math.Clamp(state.Limits.HistoryAgeMs / 1000, 1, WindowSeconds);
-        Int128 bytes = (Int128)RoomBytes * seconds / (2 * windowSeconds);
+        Int128 bytes = (Int128)PaidBytesPerSecond * seconds;
         state.Quotas.PayOff(long.CreateSaturating(bytes), maxDebtBytes: state.HistoryBytes);
+    }
+
+    /// <summary>A tenant may replace all its data once, as far as the store has space that nobody's history needs. The debtors also share a burst.</summary>
+    private long MaxDebtOf(QuotaTable.QuotaUsageMeter meter)
+    {
+        long othersDebtBytes = DebtBytes - meter.DebtBytes;
+        long spareBytes = FreeBytes - RoomBytes - othersDebtBytes;
+        long burstBytes = RoomBytes / 4 / state.Quotas.Debtors;
+        return Math.Clamp(spareBytes, 0, meter.MaxBytes) + burstBytes;
     }
 }

@@ -47,9 +47,6 @@ internal sealed class KvState
     // The total size of the versions that were overwritten or deleted at DroppedRevision.
     private long _droppedBytes;
 
-    // The leaf of the last dropped tombstone. That of a range delete's next key is usually the same.
-    private IndexNode? _droppedLeaf;
-
     // _changes counts the current entry's changes. _usedBytesBefore is the value of UsedBytes before the entry began.
     private int _changes;
     private long _usedBytesBefore;
@@ -190,8 +187,8 @@ internal sealed class KvState
 
     private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
 
-    /// <summary>True if history exceeds its share of the quota, or if history and live data together exceed the quota.</summary>
-    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
+    /// <summary>True if history exceeds its share of the quota and the tenants' debts, or if history and live data together exceed the quota.</summary>
+    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes + Throttle.DebtBytes);
 
     /// <summary>True if the quota allows a write.</summary>
     /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>.</param>
@@ -264,7 +261,11 @@ internal sealed class KvState
     {
         BeginRevision();
         KeyVersion tombstone = Write(was, key: [], value: [], createRevision: 0, number: 0, expiredLease);
-        Reindex(tombstone.Key, was.Newest!.Value.Stamp, after: default);
+        VersionMetadata before = was.Newest!.Value.Stamp;
+        if (before.Lease != 0)
+        {
+            Reindex(tombstone.Key, before, after: default);
+        }
     }
 
     /// <summary>Records a key's change in what follows from the keys: the key lists of the leases, and the index of the locks.</summary>
@@ -391,7 +392,7 @@ internal sealed class KvState
         }
 
         // Count the key as new if its tombstone was already dropped from history, even if that tombstone is still in memory.
-        _totals.Keys += was.IsLive || was.Newest?.ModRevision > DroppedRevision ? 0 : 1;
+        _totals.Keys += replacedBytes > 0 || was.Newest?.ModRevision > DroppedRevision ? 0 : 1;
         _changes++;
         _share += PartsPerTrim;
         Steps++;
@@ -421,9 +422,7 @@ internal sealed class KvState
         if (version.IsTombstone)
         {
             _totals.Remove(version.AsSpan());
-            KeyLookupResult now = Versions.Find(version.Key, _droppedLeaf);
-            _droppedLeaf = now.After.Leaf;
-            _totals.Keys -= now.Newest?.Address == version.Address ? 1 : 0;
+            _totals.Keys -= Versions.IsNewest(version) ? 1 : 0;
         }
     }
 }

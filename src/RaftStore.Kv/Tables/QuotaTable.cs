@@ -30,6 +30,9 @@ internal sealed class QuotaTable : StateTable
     /// <summary>How many quotas have a <see cref="PrefixQuota.DebtBytes"/> above 0.</summary>
     internal int Debtors { get; private set; }
 
+    /// <summary>The sum of all debts.</summary>
+    internal long DebtBytes { get; private set; }
+
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
 
@@ -111,7 +114,7 @@ internal sealed class QuotaTable : StateTable
         if (position >= 0)
         {
             (all, hash) = (all.RemoveAt(position), unchecked(hash - all[position].Hash()));
-            Debtors -= Math.Sign(_meters[position].DebtBytes);
+            CountDebt(_meters[position].DebtBytes, newBytes: 0);
             _meters.RemoveAt(position);
             _storedBytes -= TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
@@ -121,7 +124,7 @@ internal sealed class QuotaTable : StateTable
         {
             (all, hash) = (all.Insert(position, quota), unchecked(hash + quota.Hash()));
             _meters.Insert(position, new QuotaUsageMeter(quota));
-            Debtors += Math.Sign(quota.DebtBytes);
+            CountDebt(oldBytes: 0, quota.DebtBytes);
             _storedBytes += TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
 
@@ -200,9 +203,15 @@ internal sealed class QuotaTable : StateTable
 
     private void SetDebt(QuotaUsageMeter meter, long bytes)
     {
-        Debtors += Math.Sign(bytes) - Math.Sign(meter.DebtBytes);
+        CountDebt(meter.DebtBytes, bytes);
         meter.DebtBytes = bytes;
         MarkChanged(meter);
+    }
+
+    private void CountDebt(long oldBytes, long newBytes)
+    {
+        Debtors += Math.Sign(newBytes) - Math.Sign(oldBytes);
+        DebtBytes += newBytes - oldBytes;
     }
 
     private void MarkChanged(QuotaUsageMeter meter)
@@ -218,6 +227,8 @@ internal sealed class QuotaTable : StateTable
     internal sealed class QuotaUsageMeter(PrefixQuota quota)
     {
         internal ReadOnlyMemory<byte> Prefix { get; } = quota.Prefix;
+
+        internal long MaxBytes => quota.MaxBytes;
 
         /// <summary>The quota with the longest prefix that encloses this quota's prefix, or null.</summary>
         internal QuotaUsageMeter? Outer { get; set; }

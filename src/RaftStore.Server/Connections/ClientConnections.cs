@@ -102,7 +102,7 @@ internal sealed class ClientConnections
 
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        IDisposable? ofClient = ClientPipeWriter.Attach(connection, _node.Budget.SendBuffers, _clients, _node.Clients);
+        IDisposable? ofClient = ClientPipeWriter.Attach(connection, _node.Budget.SendBuffers, _clients, _node.Clients, _log);
         using ConnectionPermits permits = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient);
         if (ofClient is null)
         {

@@ -17,4 +17,9 @@ internal static partial class ClientLog
         "The limit of {Limit} connections is reached ({Source}), and {Address} holds {Held}. Connections are closed, {Closed} so far. "
         + "Make that client reuse its connections, or raise the limit")]
     public static partial void ConnectionLimit(ILogger logger, int limit, string source, IPAddress address, int held, long closed);
+
+    [LoggerMessage(1103, LogLevel.Warning,
+        "Closed the connection from {Client}: its open requests and unread responses held memory that is needed. "
+        + "Make that client send fewer requests at once, or raise --max-memory")]
+    public static partial void Evicted(ILogger logger, EndPoint? client);
 }

@@ -9,7 +9,7 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Writes the responses of one connection. While the socket's buffer is full, its bytes are charged to the connection's
 /// <see cref="Memory"/>. This object also owns the permits of the connection's requests.</summary>
-internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId client, ClientByteCounter? meter, ActiveClientCounter recent)
+internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId client, ClientByteCounter? meter, ActiveClientCounter recent, ILogger log)
     : LargeBufferWriter(connection.Transport.Output), IDuplexPipe, IEvictable
 {
     /// <summary>What Kestrel's buffer may hold from earlier flushes when a flush has to wait.</summary>
@@ -17,6 +17,8 @@ internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId cl
 
     /// <summary>Bytes are not held back beyond this: three TLS records, which fit into one 64 KiB packet of TCP segmentation offload.</summary>
     private const int BatchBytes = 48 << 10;
+
+    private static readonly LogThrottle Evictions = new(intervalMs: 10_000);
 
     private ClientId _client = client;
 
@@ -35,17 +37,20 @@ internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId cl
     /// <summary>The total number of bytes sent on the connection.</summary>
     public long SentBytes { get; private set; }
 
+    /// <summary>True once this node has cut the connection off.</summary>
+    public bool IsEvicted { get; private set; }
+
     /// <summary>What the connection holds. <see cref="Attach"/> creates it.</summary>
     public ConnectionMemory Memory { get; private set; } = null!;
 
     /// <summary>Inserts a <see cref="ClientPipeWriter"/> between a new connection and Kestrel.</summary>
     /// <returns>A permit that counts against the client's connection limit; null if the client has reached that limit. Dispose of the permit when the
     /// connection ends.</returns>
-    public static IDisposable? Attach(ConnectionContext connection, MemoryLimiter buffers, ClientLimits limits, ActiveClientCounter recent)
+    public static IDisposable? Attach(ConnectionContext connection, MemoryLimiter buffers, ClientLimits limits, ActiveClientCounter recent, ILogger log)
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
         ClientByteCounter? meter = limits.CountsBytes ? new ClientByteCounter(limits, client) : null;
-        ClientPipeWriter output = new(connection, client, meter, recent);
+        ClientPipeWriter output = new(connection, client, meter, recent, log);
         output.Memory = new ConnectionMemory(buffers, output);
         connection.Transport = output;
         connection.Features.Set(output);
@@ -55,7 +60,16 @@ internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId cl
     /// <inheritdoc/>
     /// <remarks>The connection is aborted on the thread pool, because Kestrel holds a lock while it flushes. The thread's own queue goes
     /// before the requests that wait in the common one.</remarks>
-    public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static open => open.Abort(), connection, preferLocal: true);
+    public void Evict()
+    {
+        IsEvicted = true;
+        if (Evictions.TryPass(Environment.TickCount64, out _))
+        {
+            ClientLog.Evicted(log, connection.RemoteEndPoint);
+        }
+
+        ThreadPool.UnsafeQueueUserWorkItem(static open => open.Abort(), connection, preferLocal: true);
+    }
 
     /// <summary>Records who sends a request. An account stays on record, or it could get a second share of memory by leaving out its credentials.</summary>
     public void NoteClient(ClientId client)

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
 
@@ -33,11 +34,15 @@ internal sealed class Http2FrameCountingReader(
     {
         if (Http2Detection.IsHttp2(connection))
         {
-            Http2FrameRateLimiter budget = new(maxStreams);
-            connection.Transport = new Http2FrameCountingReader(
-                connection, connection.Transport, connection.Features.GetRequiredFeature<ClientPipeWriter>(), budget, pacer, log);
+            ClientPipeWriter output = connection.Features.GetRequiredFeature<ClientPipeWriter>();
+            UnfinishedRequests unfinished = new(output.Memory);
+            Http2FrameRateLimiter budget = new(maxStreams, unfinished);
+            connection.Transport = new Http2FrameCountingReader(connection, connection.Transport, output, budget, pacer, log);
             MeteredMemoryPool.Attach(connection);
             connection.Features.Set(budget);
+            connection.Features.Set(unfinished);
+            connection.Features.GetRequiredFeature<IConnectionHeartbeatFeature>()
+                .OnHeartbeat(static state => ((UnfinishedRequests)state).Expire(Environment.TickCount64), unfinished);
             connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
         }
     }

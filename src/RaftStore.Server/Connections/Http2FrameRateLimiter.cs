@@ -13,7 +13,8 @@ namespace RaftStore.Server.Connections;
 /// </code>
 /// </remarks>
 /// <param name="maxStreams">How many streams the connection may have open.</param>
-internal sealed class Http2FrameRateLimiter(int maxStreams)
+/// <param name="unfinished">Is told of the bodies that the client begins and ends.</param>
+internal sealed class Http2FrameRateLimiter(int maxStreams, UnfinishedRequests? unfinished = null)
 {
     /// <summary>How many unnecessary frames, such as empty DATA frames, a client may send per second. Ordinary clients send only a few unnecessary
     /// frames.</summary>
@@ -69,6 +70,8 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
     /// <summary>True if the last bytes have opened a stream.</summary>
     public bool HasNewStreams => _lastStream > _lastStreamBeforeRead;
 
+    private int Stream => BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5)) & int.MaxValue;
+
     /// <summary>Records a valid request. Kestrel does not report malformed streams. Every new stream counts against the rate limit until this method reports
     /// that its request is valid. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
@@ -95,6 +98,7 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
         while (TryReadHeader(ref reader))
         {
             _skipBytes = BinaryPrimitives.ReadUInt32BigEndian(_header) >> 8;
+            TrackBody(nowMs);
             _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
             _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
         }
@@ -149,9 +153,23 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
         return false;
     }
 
+    private void TrackBody(long nowMs)
+    {
+        FrameType type = (FrameType)_header[3];
+        bool endsBody = type is FrameType.Data or FrameType.Headers && (_header[4] & EndStreamFlag) != 0;
+        if (endsBody || type == FrameType.Reset)
+        {
+            unfinished?.Remove(Stream);
+        }
+        else if (type == FrameType.Headers && Stream > _lastStream)
+        {
+            unfinished?.Add(Stream, nowMs);
+        }
+    }
+
     private bool IsWaste(long lengthBytes, long sentBytes)
     {
-        int stream = BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5)) & int.MaxValue;
+        int stream = Stream;
         switch ((FrameType)_header[3])
         {
             case FrameType.Data:

@@ -23,7 +23,7 @@ internal static class ApiSetup
         services.AddMetrics().AddSingleton(provider => provider.GetRequiredService<IMeterFactory>().Create(RequestTelemetry.SourceName, ServerVersion.Text))
             .AddSingleton<PrometheusExporter>().AddSingleton<RequestTelemetry>()
             .AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeTelemetry>();
-        services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>().AddSingleton<UnauthenticatedStreamLimiter>();
+        services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>();
         services.AddSingleton<MemberProxy>().AddSingleton<InternalErrorReporter>();
         OpenApiEndpoint.AddServices(services);
         EtcdEndpoints.AddServices(services);

@@ -1,5 +1,3 @@
-using Microsoft.AspNetCore.Connections.Features;
-using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Fairness;
@@ -10,18 +8,13 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Authenticates the caller, applies their rate limit, checks the endpoint's permission, and opens the request's entry in the audit log.</summary>
 /// <param name="log">Null without <c>--audit-log</c>.</param>
 internal sealed class AccessControlMiddleware(
-    RequestDelegate next, RequestAuthenticator authenticator, Authorizer permissions, ClientLimits limits, UnauthenticatedStreamLimiter streams,
-    FairQueuing fairness, AuditLog? log = null) : GuardMiddleware(next)
+    RequestDelegate next, RequestAuthenticator authenticator, Authorizer permissions, ClientLimits limits, FairQueuing fairness, AuditLog? log = null)
+    : GuardMiddleware(next)
 {
     /// <inheritdoc/>
     protected override async ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
     {
         (Caller caller, Problem? problem) = await authenticator.IdentifyAsync(context, request);
-        if (!caller.IsAuthenticated)
-        {
-            streams.Count(context);
-        }
-
         Problem? rateLimited = IsRateLimited(request, caller) ? limits.TakeRequest(ClientOf(context, caller)) : null;
         problem = rateLimited ?? problem ?? permissions.Check(new ServiceCallContext(caller, request.Permission));
         if (request.Policy.DefersAuthentication && problem?.Type == ProblemType.Unauthenticated)
@@ -75,29 +68,5 @@ internal sealed class AccessControlMiddleware(
         RequiredPermission exempt = (caller.IsAuthenticated ? request.Policy.RateLimitExemption : null)
             ?? (request.Permission & (RequiredPermission)AdminPermissions.All);
         return !request.Policy.IsUnmetered && (exempt == RequiredPermission.None || permissions.Check(new ServiceCallContext(caller, exempt)) is not null);
-    }
-}
-
-/// <summary>Closes the connection if an unauthenticated client opens HTTP/2 streams too fast. Rejecting only the excess requests would not protect the node,
-/// because an HTTP/2 stream holds memory even after its request is rejected.</summary>
-internal sealed class UnauthenticatedStreamLimiter(Authorizer permissions, ClientLimits limits)
-{
-    /// <summary>Counts an unauthenticated request. Requests are counted only while authentication is enabled.</summary>
-    public void Count(HttpContext context)
-    {
-        if (permissions.Rules is { IsEnabled: true })
-        {
-            CountRefused(context);
-        }
-    }
-
-    /// <summary>Counts any other request that is refused before its body is read. Such a stream holds as much memory as an unauthenticated one.</summary>
-    public void CountRefused(HttpContext context)
-    {
-        if (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true }
-            && !limits.TakeUnauthenticatedStream(ClientId.OfAddress(context.Connection.RemoteIpAddress)))
-        {
-            context.Features.Get<IConnectionLifetimeFeature>()?.Abort();
-        }
     }
 }

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Limits long-running requests over HTTP/2: their number on one connection (<see cref="LongRunningRequestLimiter"/>), and their memory on all
 /// connections together. An HTTP/1.1 request has a connection to itself, which the <see cref="ConnectionLimiter"/> has counted.</summary>
-internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeService node, WatchService watches, UnauthenticatedStreamLimiter streams)
+internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeService node, WatchService watches)
 {
     /// <summary>Counts the request while it runs, if its endpoint is long-running.</summary>
     public Task InvokeAsync(HttpContext context) =>
@@ -27,11 +27,6 @@ internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeServi
             if (permit is null)
             {
                 request.Problem = overloaded ?? watches.Refuse(request.Caller);
-                if (overloaded is null)
-                {
-                    streams.CountRefused(context);
-                }
-
                 return;
             }
 

@@ -10,8 +10,7 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Wraps each request. Charges its stream, writes any error response, and records the request in the metrics, the trace and the audit log.</summary>
 /// <remarks>One middleware handles errors, telemetry and auditing, because every additional async middleware costs an allocation per request.</remarks>
-internal sealed class RequestScopeMiddleware(
-    RequestDelegate next, CommonHeaders common, RequestTelemetry telemetry, InternalErrorReporter internalErrors, UnauthenticatedStreamLimiter streams)
+internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders common, RequestTelemetry telemetry, InternalErrorReporter internalErrors)
 {
     /// <summary>Runs the rest of the pipeline.</summary>
     public async Task InvokeAsync(HttpContext context)
@@ -25,7 +24,7 @@ internal sealed class RequestScopeMiddleware(
         {
             if (stream.MustRefuse)
             {
-                stream.Refuse(request, streams);
+                stream.Refuse(request);
             }
             else
             {
@@ -46,7 +45,7 @@ internal sealed class RequestScopeMiddleware(
         catch (Exception exception) when (exception is ConnectionResetException or OperationCanceledException or SocketException)
         {
             // The client has disconnected.
-            request.Audit?.End(AuditEntry.Cancelled);
+            request.Audit?.End(AuditEntry.Cancelled, IsCutOff(context));
             context.Abort();
         }
         catch (Exception exception)
@@ -63,13 +62,15 @@ internal sealed class RequestScopeMiddleware(
         }
         finally
         {
-            request.Audit?.End(OutcomeOf(context, request));
+            request.Audit?.End(OutcomeOf(context, request), IsCutOff(context));
             telemetry.End(context, request, Stopwatch.GetElapsedTime(started), activity);
         }
     }
 
     private static string OutcomeOf(HttpContext context, ApiRequest request) => request.Problem?.Type.Name ?? request.Policy.ErrorFormat?.OutcomeOf(context)
         ?? (context.Response.StatusCode is >= StatusCodes.Status400BadRequest and int status ? status.ToString(CultureInfo.InvariantCulture) : "ok");
+
+    private static bool IsCutOff(HttpContext context) => context.Features.Get<ClientPipeWriter>() is { IsEvicted: true };
 
     /// <summary>Kestrel does not send bytes that a handler wrote after its last flush. And over HTTP/2, only a flush waits for the client, so that the request
     /// keeps what it has reserved until its response is read.</summary>

@@ -4,8 +4,7 @@ using RaftStore.Server.Connections;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method, and Consul's.</summary>
-internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSettings settings, CommonHeaders common, UnauthenticatedStreamLimiter streams)
-    : GuardMiddleware(next)
+internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSettings settings, CommonHeaders common) : GuardMiddleware(next)
 {
     private readonly HostFilter _hosts = new(settings);
 
@@ -21,13 +20,7 @@ internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSe
             context.Response.Headers.Connection = "close";
         }
 
-        Problem? problem = Validate(context, request);
-        if (problem is not null)
-        {
-            streams.Count(context);
-        }
-
-        return new(problem);
+        return new(Validate(context, request));
     }
 
     private Problem? Validate(HttpContext context, ApiRequest request)

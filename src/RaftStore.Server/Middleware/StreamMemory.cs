@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Server.Connections;
 
@@ -12,6 +13,9 @@ internal readonly struct StreamMemory : IDisposable
     /// permit.</summary>
     private const int StreamBytes = 12 << 10;
 
+    /// <summary>The part of <see cref="StreamBytes"/> that is free once the response has left, even if Kestrel still drains the request.</summary>
+    private const int HandlerBytes = 6 << 10;
+
     /// <summary>HTTP/2's REFUSED_STREAM: the request was not processed, and may be sent again (RFC 9113 §8.7).</summary>
     private const int RefusedStream = 7;
 
@@ -20,6 +24,7 @@ internal readonly struct StreamMemory : IDisposable
 
     private readonly HttpContext _context;
     private readonly ConnectionMemory? _memory;
+    private readonly UnfinishedRequests? _unfinished;
     private readonly long _bytes;
 
     public StreamMemory(HttpContext context)
@@ -29,6 +34,12 @@ internal readonly struct StreamMemory : IDisposable
         if (_memory is null)
         {
             return;
+        }
+
+        UnfinishedRequests unfinished = context.Features.GetRequiredFeature<UnfinishedRequests>();
+        if (unfinished.BeginHandler(IdOf(context)))
+        {
+            _unfinished = unfinished;
         }
 
         _bytes = BytesOf(context);
@@ -57,14 +68,9 @@ internal readonly struct StreamMemory : IDisposable
     }
 
     /// <summary>Refuses the request without a body, which flow control could hold back. A gRPC error consists of headers.</summary>
-    public void Refuse(ApiRequest request, UnauthenticatedStreamLimiter streams)
+    public void Refuse(ApiRequest request)
     {
         request.Problem = NoMemory;
-        if (!HasBodyEnded(_context.Request.BodyReader))
-        {
-            streams.CountRefused(_context);
-        }
-
         if (!request.Policy.IsGrpc)
         {
             _context.Features.GetRequiredFeature<IHttpResetFeature>().Reset(RefusedStream);
@@ -77,25 +83,9 @@ internal readonly struct StreamMemory : IDisposable
         if (_memory is not null)
         {
             MeteredMemoryPool.ReleaseWhenSent(_context.Response.BodyWriter, _memory, _bytes);
+            _unfinished?.EndHandler(IdOf(_context), _bytes - HandlerBytes, Environment.TickCount64);
         }
     }
 
-    private static bool HasBodyEnded(PipeReader body)
-    {
-        try
-        {
-            if (!body.TryRead(out ReadResult read))
-            {
-                return false;
-            }
-
-            body.AdvanceTo(read.Buffer.End);
-            return read.IsCompleted;
-        }
-        catch (IOException)
-        {
-            // The client has reset the stream.
-            return true;
-        }
-    }
+    private static int IdOf(HttpContext context) => context.Features.GetRequiredFeature<IHttp2StreamIdFeature>().StreamId;
 }

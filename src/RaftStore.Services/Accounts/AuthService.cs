@@ -59,18 +59,18 @@ internal sealed class AuthService(
             }
 
             AuthChangeResult decision = decide(rules);
-            if ((decision.Problem ?? (decision.Change is null ? null : Check(rules, decision.Change))) is { } refused)
-            {
-                return refused;
-            }
-
             if (decision.Change is null)
             {
-                return null;
+                return decision.Problem;
             }
 
             call.Audit?.NoteAbout(string.Join(", ", decision.Change.Removals.Concat(decision.Change.Puts).Select(record => record.Name)));
             call.Audit?.Grants = new AuditedGrants(rules, decision.Change);
+            if (Check(rules, decision.Change) is { } refused)
+            {
+                return refused;
+            }
+
             ChangeOutcome outcome = await store.WriteAsync(call, decision.Change);
             if (outcome.Problem?.Type != ProblemType.ConditionFailed)
             {
@@ -97,6 +97,8 @@ internal sealed class AuthService(
     public async ValueTask<Problem?> PutUserAsync(ServiceCallContext call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
         Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash)
     {
+        call.Audit?.NoteAbout(string.Join(", ", [name, .. roles ?? []]));
+
         // Refuse early, because hashing is slow.
         (AuthView? current, Problem? unread) = await ReadAsync(call);
         if ((unread ?? AuthorizeUserChange(call, current!, name, roles)) is { } refused)

@@ -96,6 +96,15 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>Records that a part of a transaction has read keys at a revision of its own.</summary>
     public void NotePastRead(KeyRange keys, long revision) => Add(new AuditedKeys(keys, IsWrite: false, revision));
 
+    /// <summary>Records the leases under which a transaction puts keys.</summary>
+    public void NoteLeases(KvTransaction transaction)
+    {
+        foreach ((ReadOnlyMemory<byte> key, long lease) in transaction.LeasedKeys)
+        {
+            Add(new AuditedKeys(KeyRange.Only(key.ToArray()), IsWrite: true, Lease: lease));
+        }
+    }
+
     /// <summary>Writes the line of a renewal on a stream, unless the stream has had the same one. Only this method is thread-safe.</summary>
     /// <remarks>The rate limit does not count a stream's messages, so a line for each would let one stream flood the log.</remarks>
     public void WriteRenewal(long lease, Problem? problem)
@@ -129,12 +138,21 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     }
 
     /// <summary>Writes the line at the end of the request, unless the line is already written.</summary>
-    public void End(string outcome)
+    /// <param name="isCutOff">True if this node has closed the connection to free its memory. To a handler, that looks as if the client had left.</param>
+    public void End(string outcome, bool isCutOff = false)
     {
-        if (!_isWritten)
+        if (_isWritten)
         {
-            Write(outcome == Cancelled ? WriteOutcome ?? Cancelled : outcome);
+            return;
         }
+
+        if (outcome == Cancelled)
+        {
+            string cause = isCutOff ? ProblemType.Overloaded.Name : Cancelled;
+            outcome = WriteOutcome ?? cause;
+        }
+
+        Write(outcome);
     }
 
     private static string Cut(string text) => text.Length <= MaxTextLength ? text : string.Concat(text.EnumerateRunes().Take(MaxTextLength)) + "…";
@@ -181,7 +199,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
 
 /// <summary>A key or range in a line of the audit log.</summary>
 /// <param name="Revision">The revision at which they were read; 0 for that of the line.</param>
-internal readonly record struct AuditedKeys(KeyRange Keys, bool IsWrite, long Revision = 0);
+/// <param name="Lease">The lease under which a transaction puts the key; 0 for none.</param>
+internal readonly record struct AuditedKeys(KeyRange Keys, bool IsWrite, long Revision = 0, long Lease = 0);
 
 /// <summary>A line of the audit log.</summary>
 /// <param name="Skipped">How many lines were discarded by throttling before this line.</param>

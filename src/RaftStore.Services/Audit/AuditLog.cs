@@ -210,6 +210,15 @@ internal sealed class AuditLog : IAsyncDisposable
         }
     }
 
+    /// <summary>The id is a string, as in the API: it may have more digits than a JavaScript number.</summary>
+    private static void FormatLease(Utf8JsonWriter json, long lease)
+    {
+        if (lease != 0)
+        {
+            json.WriteString("lease"u8, lease.ToString(CultureInfo.InvariantCulture));
+        }
+    }
+
     private static void FormatKeys(Utf8JsonWriter json, IReadOnlyList<AuditedKeys> all)
     {
         if (all is [var only])
@@ -234,6 +243,7 @@ internal sealed class AuditLog : IAsyncDisposable
             KeyRangeJsonWriter.Write(json, one.Keys);
             FormatFlag(json, "write"u8, one.IsWrite ? true : null);
             FormatNumber(json, "at"u8, one.Revision);
+            FormatLease(json, one.Lease);
         }
     }
 
@@ -254,12 +264,7 @@ internal sealed class AuditLog : IAsyncDisposable
             }
 
             line.Grants?.WriteTo(json);
-            if (line.Lease != 0)
-            {
-                // A string, as in the API: the id may have more digits than a JavaScript number.
-                json.WriteString("lease"u8, line.Lease.ToString(CultureInfo.InvariantCulture));
-            }
-
+            FormatLease(json, line.Lease);
             FormatKeys(json, line.Keys);
             json.WriteString("outcome"u8, line.Outcome);
             FormatFlag(json, "succeeded"u8, line.Succeeded);

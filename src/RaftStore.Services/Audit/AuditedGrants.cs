@@ -9,6 +9,7 @@ internal sealed class AuditedGrants
 {
     private readonly SortedSet<string> _granted = new(StringComparer.Ordinal);
     private readonly SortedSet<string> _revoked = new(StringComparer.Ordinal);
+    private readonly bool _changesPassword;
 
     /// <param name="rules">The rules before the change.</param>
     /// <param name="change">The change.</param>
@@ -16,7 +17,9 @@ internal sealed class AuditedGrants
     {
         foreach (AuthRecord record in change.Puts)
         {
-            string[] before = GrantsOf(rules.FindSameAs(record));
+            AuthRecord? old = rules.FindSameAs(record);
+            _changesPassword |= old is AuthAccount account && account.Secret != ((AuthAccount)record).Secret;
+            string[] before = GrantsOf(old);
             string[] after = GrantsOf(record);
             _granted.UnionWith(after.Except(before));
             _revoked.UnionWith(before.Except(after));
@@ -28,11 +31,15 @@ internal sealed class AuditedGrants
     /// <summary>The approximate memory size, in bytes.</summary>
     public long Bytes => _granted.Concat(_revoked).Sum(grant => 64L + (sizeof(char) * grant.Length));
 
-    /// <summary>Writes the fields <c>granted</c> and <c>revoked</c>, unless they are empty.</summary>
+    /// <summary>Writes the fields <c>granted</c>, <c>revoked</c> and <c>newPassword</c>, unless they are empty.</summary>
     public void WriteTo(Utf8JsonWriter json)
     {
         Write(json, "granted", _granted);
         Write(json, "revoked", _revoked);
+        if (_changesPassword)
+        {
+            json.WriteBoolean("newPassword"u8, true);
+        }
     }
 
     private static void Write(Utf8JsonWriter json, string name, SortedSet<string> grants)

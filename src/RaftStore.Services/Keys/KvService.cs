@@ -153,6 +153,7 @@ internal sealed class KvService(
 
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
+            call.Audit?.NoteLeases(transaction);
             using KvReader? before = Replica.OpenReader();
             long cost = RequestCost.Estimate(transaction, command.Length) + SeatsToCompare(transaction, before);
             ChangeOutcome written = await ProposeAsync(call, command, cost, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
@@ -439,7 +440,7 @@ internal sealed class KvService(
 
         long revision = constraints.Revision ?? view?.Revision ?? 0;
         problem ??= constraints.At is { } at ? MomentResolver.Resolve(reader!, at, host.Time.GetUtcNow(), constraints.IsStale, out revision) : null;
-        call.Audit?.Revision = revision;
+        call.Audit?.Revision = problem is null ? revision : 0;
         if (problem is not null)
         {
             reader?.Dispose();

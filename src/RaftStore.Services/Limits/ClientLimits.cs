@@ -12,16 +12,10 @@ internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) :
     /// <summary>The token bucket is refilled this often, in milliseconds, so that a client is not blocked for a whole second.</summary>
     private const int PeriodMs = 100;
 
-    /// <summary>How many unauthenticated HTTP/2 streams one address may open per second. Even a rejected stream holds about 6 KiB of memory for 5 to 15 s if
-    /// the client never finishes it. With this rate limit, the unfinished streams of one address hold at most 45 MiB of memory.</summary>
-    private const int UnauthenticatedStreamsPerSecond = 500;
-
     private readonly LazyPartitionedLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
     private readonly LazyPartitionedLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit, new NodeClock(time)));
     private readonly LazyPartitionedLimiter<ClientId>? _connections = Make(settings.MaxClientConnections, AtATime);
     private readonly LazyPartitionedLimiter<ClientId>? _watches = Make(settings.MaxClientWatches, AtATime);
-    private readonly LazyPartitionedLimiter<ClientId> _unauthenticated =
-        Make(UnauthenticatedStreamsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)))!;
 
     /// <summary>True if the bytes of each connection must be counted.</summary>
     public bool CountsBytes => _bytes is not null;
@@ -33,7 +27,6 @@ internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) :
         _bytes?.Dispose();
         _connections?.Dispose();
         _watches?.Dispose();
-        _unauthenticated.Dispose();
     }
 
     /// <summary>Counts a request.</summary>
@@ -48,10 +41,6 @@ internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) :
         return _requests is null || Has(_requests, client, permits: 1)
             ? null : new Problem(ProblemType.RateLimited, "This client sends more requests per second than --rate-limit allows. Slow down.");
     }
-
-    /// <summary>Counts an HTTP/2 stream of an unauthenticated client.</summary>
-    /// <returns>False if the client's address opens too many streams.</returns>
-    public bool TakeUnauthenticatedStream(ClientId client) => Has(_unauthenticated, client, permits: 1);
 
     /// <summary>Counts bytes that a client has sent or received. A client that exceeds its allowance must wait until the excess has drained.</summary>
     public void CountBytes(ClientId client, long bytes)

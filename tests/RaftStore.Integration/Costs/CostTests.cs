@@ -56,6 +56,7 @@ public sealed class CostTests(ITestOutputHelper output)
             ("revert all keys", false, () => RevertAsync("t/")),
             ("revert 100,000 keys", true, () => RevertAsync("t/00")),
             ("delete 5,900 times", true, () => TransactAsync(Enumerable.Repeat(Delete(0, Keys), 5900))),
+            ("compact all of that", true, CompactAsync),
         ];
         List<string> failures = [];
         foreach ((string name, bool isAccepted, Func<Task> send) in writes)
@@ -76,6 +77,13 @@ public sealed class CostTests(ITestOutputHelper output)
         Task RevertAsync(string prefix) => root.JsonAsync(HttpMethod.Post, $"/v1/revert?prefix={prefix}", new { to = $"{filled}" });
         Task TransactAsync(IEnumerable<RequestOp> operations) =>
             root.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = Operations.Nest([.. operations, Operations.Put("written", new byte[1])]) });
+
+        async Task CompactAsync()
+        {
+            long revision = (await root.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Key(0) })).Header!.Revision;
+            await root.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision });
+            await Eventually.HoldsAsync("the million deletes are dropped", async () => (await root.MetricsAsync())["raftstore_quota_history_bytes"] < 64 << 20);
+        }
     }
 
     [Fact]

@@ -32,9 +32,11 @@ public sealed class QuotaApiTests
         await OkAsync(server, "PATCH /v1/cluster/settings", """{"quotaBytes":100000}""");
         await OkAsync(server, "PUT /v1/quotas?prefix=a/", """{"maxBytes":30000}""");
         await OkAsync(server, "PUT /v1/kv/a/1", new string('v', 20_000));
+        await OkAsync(server, "PUT /v1/kv/a/1", new string('w', 29_000));
         await OkAsync(server, "DELETE /v1/kv/a/1");
 
-        Assert.Contains("'a/'", await ProblemAssert.IsAsync(ProblemType.RateLimited, await SendAsync(server, "PUT /v1/kv/a/1", "v")));
+        Assert.Contains("debtBytes", await OkAsync(server, "GET /v1/quotas"));
+        Assert.Matches(@"'a/'.*again in \d+ s", await ProblemAssert.IsAsync(ProblemType.RateLimited, await SendAsync(server, "PUT /v1/kv/a/1", "v")));
         Assert.Contains("too many requests", await (await SendAsync(server, "POST /v3/kv/put", """{"key":"YS8x"}""")).Content.ReadAsStringAsync());
         await OkAsync(server, "PUT /v1/kv/b/1", "v");
     }

@@ -2,11 +2,14 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
 using RaftStore.Node.Threads;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Tests.Connections;
@@ -35,6 +38,31 @@ public sealed class ClientPipeWriterTests
         }
 
         Assert.False(client.IsClosed.IsCancellationRequested);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Response_WaitingForMemory_OutlastsItsTimeoutOnlyIfTheClientReads(bool reads)
+    {
+        Client client = new(_unread, address: 1);
+        DefaultHttpContext context = new();
+        context.Features.Set(client.Owner);
+        MemoryLimiter responses = new(_time);
+        responses.Resize(1000);
+        using MemoryLimiter.Permit earlier = responses.TryAcquire(new object(), 1000)!;
+        var waiting = responses.HoldAsync(context, 1000).AsTask();
+        if (reads)
+        {
+            Task<FlushResult> sending = client.Write(ResponseMemoryLimiter.ChunkBytes);
+            await client.ReadAllAsync();
+            await sending;
+        }
+
+        _time.Advance(TimeSpan.FromSeconds(5));
+        earlier.Dispose();
+
+        Assert.Equal(reads, await waiting.WaitAsync(Deadline) is null);
     }
 
     [Fact]
@@ -134,7 +162,7 @@ public sealed class ClientPipeWriterTests
     {
         CountingStream wire = new();
         DefaultConnectionContext connection = new() { Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)) };
-        ClientPipeWriter.Attach(connection, _unread, Client.NoLimits, new ActiveClientCounter());
+        ClientPipeWriter.Attach(connection, _unread, Client.NoLimits, new ActiveClientCounter(), NullLogger.Instance);
         CountingStream tls = new(connection.Transport.Output);
         connection.Transport = new Transport(connection.Transport.Input, PipeWriter.Create(tls));
         TlsBatchingWriter.Attach(connection);
@@ -200,7 +228,7 @@ public sealed class ClientPipeWriterTests
                 RemoteEndPoint = new IPEndPoint(new IPAddress([10, 0, 0, address]), 1),
                 Transport = new Transport(new Pipe().Reader, _responses.Writer),
             };
-            ClientPipeWriter.Attach(connection, unread, NoLimits, new ActiveClientCounter());
+            ClientPipeWriter.Attach(connection, unread, NoLimits, new ActiveClientCounter(), NullLogger.Instance);
             _output = connection.Transport.Output;
             _feature = connection.Features.Get<ClientPipeWriter>();
             IsClosed = connection.ConnectionClosed;

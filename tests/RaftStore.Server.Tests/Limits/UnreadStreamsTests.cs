@@ -33,6 +33,9 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
     {
         await _server.BecomesReadyAsync();
         await _server.HasQuotaAsync();
+
+        // The node's own first report would undo the limits that a test sets.
+        Budget.ReportStore(storeBytes: 0, Kv.KvLimits.Default.MaxValueBytes);
         using EtcdCaller etcd = new(_server.BaseAddress);
         await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = FloodRequests.Lease, Ttl = 3600 });
         await Concurrently.RunAsync(Keys, key => etcd.PutAsync($"t/{key}", new string('v', ValueBytes), FloodRequests.Lease));
@@ -83,6 +86,41 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         await client.ReadUntilAsync(() => client.UnansweredStreams == 0);
 
         Assert.InRange(Budget.Responses.UsedBytes, 5 * (32 << 10), 5 * Keys * ValueBytes);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Requests_RefusedBeforeTheirBodies_CloseTheConnectionOnlyIfLeftUnfinished(bool finishes)
+    {
+        Budget.SendBuffers.Resize(2 * ConnectionMemory.StepBytes);
+        using RawHttp2 client = new(_server.BaseAddress);
+        await client.OpenWindowsAsync();
+
+        for (int sent = 0; sent < 600 && !client.IsClosed; sent++)
+        {
+            await SendRefusedAsync(client);
+            if (finishes)
+            {
+                await client.EndBodyAsync();
+            }
+        }
+
+        Assert.Equal(!finishes, client.IsClosed);
+    }
+
+    [Fact]
+    public async Task Requests_LeftUnfinished_AreReleasedWithoutTheClient()
+    {
+        using RawHttp2 client = new(_server.BaseAddress);
+        await client.OpenWindowsAsync();
+        await Eventually.HoldsAsync("the streams are charged", async () =>
+        {
+            await SendRefusedAsync(client);
+            return ChargedBytes > ConnectionMemory.StepBytes;
+        });
+
+        await IsReleasedAsync();
     }
 
     [Fact]
@@ -167,6 +205,12 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         await IsReleasedAsync();
 
         HttpRequestMessage Make() => FloodRequests.Make(_server.BaseAddress, route, method);
+    }
+
+    private async Task SendRefusedAsync(RawHttp2 client)
+    {
+        await client.SendAsync(new(HttpMethod.Post, new Uri(_server.BaseAddress, "/nowhere")) { Content = new StringContent("x") }, ends: false);
+        await client.ReadUntilAsync(() => client.OpenStreams == 0);
     }
 
     private Task IsReleasedAsync() => Eventually.HoldsAsync(

@@ -110,6 +110,22 @@ public sealed class AuditModelTests : IAsyncLifetime
             """{"about":"ada","granted":[{"admin":"auth"}],"revoked":[{"prefix":"ada/","access":"readwrite"}],"outcome":"ok","revision":1}""");
     }
 
+    [Theory]
+    [InlineData("PUT /v1/auth/users/ada", """{"password":"another one"}""", """{"about":"ada","newPassword":true,"outcome":"ok","revision":1}""")]
+    [InlineData("POST /v3/auth/user/grant", """{"user":"ada","role":"no"}""",
+        """{"about":"ada, no","outcome":"etcdserver: role name not found","revision":1}""")]
+    [InlineData("GET /v1/kv/k?revision=9", null, """{"key":"k","outcome":"future-revision"}""")]
+    [InlineData("GET /v1/kv?prefix=k&revision=9", null, """{"prefix":"k","outcome":"future-revision"}""")]
+    [InlineData("POST /v3/kv/range", """{"key":"aw==","revision":9}""", """{"key":"k","outcome":"etcdserver: mvcc: required revision is a future revision"}""")]
+    [InlineData("POST /v3/kv/txn", """{"success":[{"request_txn":{"success":[{"request_put":{"key":"aw==","lease":7}}]}}]}""",
+        """{"key":"k","write":true,"lease":"7","outcome":"etcdserver: requested lease not found","revision":1}""")]
+    public async Task Call_OutsideTheModel_NamesWhatItConcerns(string request, string? body, string line)
+    {
+        await SendAsync(request, body);
+
+        await AssertLineAsync(line);
+    }
+
     [Fact]
     public async Task ReadsOfThePast_OfOtherKinds_HaveTheirRevisions()
     {

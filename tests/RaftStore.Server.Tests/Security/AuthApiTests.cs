@@ -3,11 +3,7 @@ using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json.Nodes;
 using Grpc.Core;
-using Microsoft.AspNetCore.Connections.Features;
-using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Etcd;
-using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Security;
@@ -295,23 +291,6 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         Assert.Equal(1 << 20, (await unauthenticated.CallAsync(EtcdMethods.Status, new EmptyRequest())).DbSize);
     }
 
-    [Fact]
-    public void Streams_FloodOfAnUnauthenticatedClient_ClosesTheirConnection()
-    {
-        StreamWithBody stream = new();
-        DefaultHttpContext context = new() { Request = { Protocol = HttpProtocol.Http2 }, Connection = { RemoteIpAddress = IPAddress.Parse("127.0.0.9") } };
-        context.Features.Set<IHttpRequestBodyDetectionFeature>(stream);
-        context.Features.Set<IConnectionLifetimeFeature>(stream);
-
-        int streams = 0;
-        for (; streams < 100_000 && !stream.IsAborted; streams++)
-        {
-            Server.Service<UnauthenticatedStreamLimiter>().Count(context);
-        }
-
-        Assert.InRange(streams, 500, 99_999);
-    }
-
     /// <summary>Makes a header from a scheme and what follows it; a name and password are encoded.</summary>
     private static AuthenticationHeaderValue Header(string credentials)
     {
@@ -382,16 +361,5 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         }
 
         public async ValueTask DisposeAsync() => await Server!.DisposeAsync();
-    }
-
-    private sealed class StreamWithBody : IHttpRequestBodyDetectionFeature, IConnectionLifetimeFeature
-    {
-        public bool CanHaveBody => true;
-
-        public bool IsAborted { get; private set; }
-
-        public CancellationToken ConnectionClosed { get; set; }
-
-        public void Abort() => IsAborted = true;
     }
 }

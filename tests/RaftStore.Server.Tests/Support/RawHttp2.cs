@@ -44,7 +44,8 @@ internal sealed class RawHttp2 : IDisposable
     public bool IsClosed { get; private set; }
 
     /// <summary>Sends a request whose body fits into one frame, and disposes of it.</summary>
-    public async Task SendAsync(HttpRequestMessage request)
+    /// <param name="ends">False to leave the body unfinished.</param>
+    public async Task SendAsync(HttpRequestMessage request, bool ends = true)
     {
         using HttpRequestMessage owned = request;
         _lastStream += 2;
@@ -63,8 +64,12 @@ internal sealed class RawHttp2 : IDisposable
 
         byte[] body = await content.ReadAsByteArrayAsync();
         headers = [.. headers, .. Header("content-type", content.Headers.ContentType!.MediaType!)];
-        await WriteAsync([.. Frame(FrameType.Headers, EndHeaders, _lastStream, headers), .. Frame(FrameType.Data, EndStream, _lastStream, body)]);
+        byte flags = ends ? EndStream : default;
+        await WriteAsync([.. Frame(FrameType.Headers, EndHeaders, _lastStream, headers), .. Frame(FrameType.Data, flags, _lastStream, body)]);
     }
+
+    /// <summary>Ends the unfinished body of the last request.</summary>
+    public Task EndBodyAsync() => WriteAsync(Frame(FrameType.Data, EndStream, _lastStream, []));
 
     /// <summary>Lets the server send all bodies.</summary>
     public Task OpenWindowsAsync() => WriteAsync([.. InitialWindow(1 << 30), .. Frame(FrameType.WindowUpdate, 0, 0, Number(1 << 30))]);

@@ -19,14 +19,14 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     });
 
     /// <summary>Enables authentication. As in etcd, a user named root must exist first.</summary>
-    public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) => ChangeAsync(call, rules =>
+    public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) => ChangeAsync(call, [], rules =>
         rules.FindUser(AuthRole.Root) is not { } root ? throw EtcdErrors.Precondition("root user does not exist")
         : !root.Roles.Contains(AuthRole.Root) ? throw EtcdErrors.Precondition("root user does not have root role")
         : new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: true), null));
 
     /// <summary>Disables authentication.</summary>
     public Task<HeaderResponse> DisableAsync(EtcdCall call, EmptyRequest request) =>
-        ChangeAsync(call, rules => new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: false), null));
+        ChangeAsync(call, [], rules => new AuthChangeResult(new AuthChange(rules.Revision, IsEnabled: false), null));
 
     /// <summary>Checks a user's password and issues a token.</summary>
     public async Task<AuthenticateResponse> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
@@ -49,7 +49,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     {
         string name = CheckName(request.Name, "user name is empty");
         string hash = request.Options?.NoPassword == true ? "" : await HashAsync(request.Password, request.HashedPassword);
-        return await ChangeAsync(call, rules => rules.FindUser(name) is null
+        return await ChangeAsync(call, [name], rules => rules.FindUser(name) is null
             ? AuthService.ChangeUser(rules, name, hash, roles: []) : throw EtcdErrors.Precondition("user name already exists"));
     }
 
@@ -76,12 +76,12 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     }
 
     /// <summary>Deletes a user.</summary>
-    public Task<HeaderResponse> DeleteUserAsync(EtcdCall call, AuthNameRequest request) => ChangeAsync(call, rules =>
+    public Task<HeaderResponse> DeleteUserAsync(EtcdCall call, AuthNameRequest request) => ChangeAsync(call, [request.Name], rules =>
         rules.IsEnabled && request.Name == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
         : AuthChangeResult.Remove(rules, FindUser(rules, request.Name)));
 
     /// <summary>Grants a role to a user.</summary>
-    public Task<HeaderResponse> GrantRoleAsync(EtcdCall call, UserGrantRoleRequest request) => ChangeAsync(call, rules =>
+    public Task<HeaderResponse> GrantRoleAsync(EtcdCall call, UserGrantRoleRequest request) => ChangeAsync(call, [request.User, request.Role], rules =>
     {
         AuthAccount user = FindUser(rules, request.User);
         string role = request.Role == AuthRole.Root ? AuthRole.Root : FindRole(rules, request.Role).Name;
@@ -89,7 +89,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     });
 
     /// <summary>Revokes a user's role.</summary>
-    public Task<HeaderResponse> RevokeRoleAsync(EtcdCall call, UserRevokeRoleRequest request) => ChangeAsync(call, rules =>
+    public Task<HeaderResponse> RevokeRoleAsync(EtcdCall call, UserRevokeRoleRequest request) => ChangeAsync(call, [request.Name, request.Role], rules =>
     {
         if (rules.IsEnabled && request is { Name: AuthRole.Root, Role: AuthRole.Root })
         {
@@ -106,7 +106,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     public Task<HeaderResponse> AddRoleAsync(EtcdCall call, AuthNameRequest request)
     {
         string name = CheckName(request.Name, "role name is empty");
-        return ChangeAsync(call, rules => rules.FindRole(name) is null
+        return ChangeAsync(call, [name], rules => rules.FindRole(name) is null
             ? AuthChangeResult.Put(rules, new AuthRole(name, [], AdminPermissions.None)) : throw EtcdErrors.Precondition("role name already exists"));
     }
 
@@ -131,7 +131,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     }
 
     /// <summary>Deletes a role, and revokes it from all users and tokens.</summary>
-    public Task<HeaderResponse> DeleteRoleAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, rules =>
+    public Task<HeaderResponse> DeleteRoleAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, [request.Role], rules =>
         rules.IsEnabled && request.Role == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
         : AuthService.RemoveRole(rules, FindRole(rules, request.Role)));
 
@@ -148,7 +148,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
             PermissionType.Readwrite => KeyAccess.Read | KeyAccess.Write,
             _ => throw EtcdErrors.Invalid("unknown permission type"),
         });
-        return ChangeAsync(call, rules =>
+        return ChangeAsync(call, [request.Name], rules =>
         {
             AuthRole role = FindRole(rules, request.Name);
             IEnumerable<KeyPermission> others = role.Permissions.Where(permission => !permission.Keys.IsSameAs(keys));
@@ -159,7 +159,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     }
 
     /// <summary>Revokes a role's permission for a range.</summary>
-    public Task<HeaderResponse> RevokePermissionAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, rules =>
+    public Task<HeaderResponse> RevokePermissionAsync(EtcdCall call, AuthRoleRequest request) => ChangeAsync(call, [request.Role], rules =>
     {
         AuthRole role = FindRole(rules, request.Role);
         KeyPermission[] rest = [.. role.Permissions.Where(permission => ToMessage(permission) is var granted
@@ -194,7 +194,11 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
         return rules ?? throw EtcdErrors.Of(refused!);
     }
 
-    private async Task<HeaderResponse> ChangeAsync(EtcdCall call, Func<AuthView, AuthChangeResult> decide) =>
-        await auth.ChangeAsync(call.Service, decide) is { } refused
-            ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = node.Header() };
+    /// <param name="names">The users and roles in the request, for the audit line of a refusal.</param>
+    private async Task<HeaderResponse> ChangeAsync(EtcdCall call, string?[] names, Func<AuthView, AuthChangeResult> decide)
+    {
+        call.Service.Audit?.NoteAbout(string.Join(", ", names));
+        EtcdErrors.ThrowIfAny(await auth.ChangeAsync(call.Service, decide));
+        return new HeaderResponse { Header = node.Header() };
+    }
 }

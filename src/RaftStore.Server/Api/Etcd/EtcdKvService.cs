@@ -15,6 +15,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     public async Task<RangeResponse> RangeAsync(EtcdCall call, RangeRequest request)
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
+        call.Service.Audit?.Note(query.Range, KeyAccess.Read);
         bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
         ReadOutcome read = isShort
             ? await store.ReadAsync(call.Service, ConstraintsOf(request), ContinuationThread.EventLoop)
@@ -49,6 +50,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     public async Task RangeStreamAsync(EtcdCall call, RangeRequest request, IServerStreamWriter<RangeStreamResponse> responses)
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
+        call.Service.Audit?.Note(query.Range, KeyAccess.Read);
         if (!(query with { Revision = 0 }).IsSimple)
         {
             string what = query is { Order: RangeSortOrder.Key, IsDescending: false } ? "revision filters" : "custom sort orders";

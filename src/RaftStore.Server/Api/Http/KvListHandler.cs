@@ -51,6 +51,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         using ReadOutcome read = await store.ScanAsync(request.Call, constraints);
         if (KvReadHandler.SetStaleness(context.Response, read) is { } refused)
         {
+            request.Received.Audit?.Note(range, KeyAccess.Read);
             return refused;
         }
 

@@ -35,6 +35,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         using ReadOutcome read = await store.ReadAsync(request.Call, constraints, ContinuationThread.EventLoop);
         if (SetStaleness(context.Response, read) is { } refused)
         {
+            request.Received.Audit?.Note(KeyRange.Only(request.Key.ToArray()), KeyAccess.Read);
             return refused;
         }
 

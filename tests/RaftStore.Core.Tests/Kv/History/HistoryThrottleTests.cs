@@ -61,6 +61,60 @@ public sealed class HistoryThrottleTests : IDisposable
     }
 
     [Fact]
+    public void Delete_OfMoreThanHistorysShare_KeepsTheHistoryAndNamesTheWait()
+    {
+        Apply(QuotaTests.Set("t/ada/", 50_000));
+        Fill("t/ada/", keys: 3000, valueBytes: 0);
+
+        Apply(DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("t/ada/"))));
+        Assert.Equal(KvStatus.Done, Apply(Put("t/bob/k", 10), elapsedMs: 300_000));
+
+        Assert.Equal(0, _store.Current.CompactedRevision);
+        Assert.True(_store.Current.HistoryBytes > _store.Current.Limits.MaxHistoryBytes);
+        long waitSeconds = new Step(Put("t/ada/k"), ElapsedMs: 1000).ApplyTo(_store).Version;
+        Assert.Equal(KvStatus.PrefixThrottled, Apply(Put("t/ada/k"), elapsedMs: (waitSeconds - 2) * 1000));
+        Assert.Equal(KvStatus.Done, Apply(Put("t/ada/k"), elapsedMs: 2000));
+    }
+
+    [Fact]
+    public void Replace_AllOfATenantsData_IsSlowedOnlyTheSecondTime()
+    {
+        byte[] deleteAll = DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("big/")));
+        Apply(QuotaTests.Set("big/", 301_000));
+        Fill("big/", keys: 30, valueBytes: 10_000);
+
+        Apply(deleteAll);
+        Fill("big/", keys: 30, valueBytes: 10_000);
+        Apply(deleteAll);
+
+        Assert.Equal(KvStatus.PrefixThrottled, Apply(Put("big/k")));
+        Assert.Equal(0, _store.Current.CompactedRevision);
+    }
+
+    [Fact]
+    public void Flood_OfTenantsWhoseQuotasExceedTheStore_DropsNoHistory()
+    {
+        foreach (string prefix in new[] { "a/", "b/", "c/" })
+        {
+            Apply(QuotaTests.Set(prefix, 1 << 30));
+            Assert.Contains(KvStatus.PrefixThrottled, Enumerable.Range(0, 200).Select(_ => Apply(Put(prefix))));
+        }
+
+        Assert.Equal(KvStatus.Done, Apply(Put("t/bob/k", 10)));
+        Assert.Equal(0, _store.Current.CompactedRevision);
+    }
+
+    [Fact]
+    public void Flood_InAClusterWithoutHistory_IsNeitherSlowedNorKept()
+    {
+        Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyPercent")!, 0)]));
+
+        Assert.All(Enumerable.Range(0, 50), _ => Assert.Equal(KvStatus.Done, Apply(Put("t/ada/k"))));
+
+        Assert.Equal(0, _store.Current.HistoryBytes);
+    }
+
+    [Fact]
     public void Throttled_AfterAWaitOrACompaction_WritesAgain()
     {
         Flood();
@@ -87,6 +141,9 @@ public sealed class HistoryThrottleTests : IDisposable
     private static byte[] Put(string key, int valueBytes = 8000) => PutCommand.Encode(Bytes.Of(key), new byte[valueBytes]);
 
     private KvStatus Apply(byte[] command, long elapsedMs = 0) => new Step(command, elapsedMs).ApplyTo(_store).Status;
+
+    private void Fill(string prefix, int keys, int valueBytes) =>
+        Assert.All(Enumerable.Range(0, keys), key => Assert.Equal(KvStatus.Done, Apply(Put(prefix + key, valueBytes))));
 
     private void Flood() => Assert.Contains(KvStatus.PrefixThrottled, Enumerable.Range(0, 20).Select(_ => Apply(Put("t/ada/k"))));
 }
