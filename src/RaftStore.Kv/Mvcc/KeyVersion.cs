@@ -63,24 +63,7 @@ internal readonly struct KeyVersion
     {
         _arena = arena;
         Address = address;
-        ReadOnlySpan<byte> record = arena[address];
-        int at = StampAt;
-        long revision = ReadVarint(record, ref at);
-        int ordinal = (int)ReadVarint(record, ref at);
-        long timeMs = ReadVarint(record, ref at);
-        long version = ReadVarint(record, ref at);
-        long age = ReadVarint(record, ref at);
-        long lease = ReadVarint(record, ref at);
-        Attribution attribution = default;
-        if (at < record[3])
-        {
-            // The account and the key follow the time, so eight bytes can be read.
-            long timeOfDayMs = BinaryPrimitives.ReadInt64LittleEndian(record[at..]) & ((1L << (8 * TimeBytes)) - 1);
-            at += TimeBytes;
-            attribution = new Attribution(timeOfDayMs, unchecked(ReadVarint(record, ref at) - 1));
-        }
-
-        Stamp = new VersionMetadata(version == 0 ? 0 : revision - age, revision, version, lease, timeMs, ordinal, attribution);
+        Stamp = StampOf(arena[address]);
     }
 
     private KeyVersion(Arena arena, long address, in VersionMetadata stamp)
@@ -158,22 +141,52 @@ internal readonly struct KeyVersion
         return new ChangeId(revision, (int)ReadVarint(record, ref at));
     }
 
-    /// <summary>Returns the version as a <see cref="KvItemSpan"/>, without copying its key or value.</summary>
-    internal KvItemSpan AsSpan()
+    /// <summary>The item at an address, without copying its key or value.</summary>
+    internal static KvItemSpan ItemAt(Arena arena, long address)
     {
-        if (IsTombstone)
-        {
-            ReadOnlySpan<byte> key = Key;
-            return new KvItemSpan(key, key.Length, Stamp);
-        }
-
-        ReadOnlySpan<byte> record = _arena[Address];
-        bool isCompressed = (BinaryPrimitives.ReadInt32LittleEndian(record) & CompressedFlag) != 0;
-        return new KvItemSpan(record[record[3]..], KeyBytesOf(record), Stamp, isCompressed);
+        ReadOnlySpan<byte> record = arena[address];
+        return ItemOf(arena, record, StampOf(record));
     }
+
+    /// <summary>Returns the version as a <see cref="KvItemSpan"/>, without copying its key or value.</summary>
+    internal KvItemSpan AsSpan() => ItemOf(_arena, _arena[Address], Stamp);
 
     /// <summary>Copies the version, so that the result stays valid after memory is reclaimed.</summary>
     internal KvItem ToItem() => AsSpan().ToItem();
+
+    private static VersionMetadata StampOf(ReadOnlySpan<byte> record)
+    {
+        int at = StampAt;
+        long revision = ReadVarint(record, ref at);
+        int ordinal = (int)ReadVarint(record, ref at);
+        long timeMs = ReadVarint(record, ref at);
+        long version = ReadVarint(record, ref at);
+        long age = ReadVarint(record, ref at);
+        long lease = ReadVarint(record, ref at);
+        Attribution attribution = default;
+        if (at < record[3])
+        {
+            // The account and the key follow the time, so eight bytes can be read.
+            long timeOfDayMs = BinaryPrimitives.ReadInt64LittleEndian(record[at..]) & ((1L << (8 * TimeBytes)) - 1);
+            at += TimeBytes;
+            attribution = new Attribution(timeOfDayMs, unchecked(ReadVarint(record, ref at) - 1));
+        }
+
+        return new VersionMetadata(version == 0 ? 0 : revision - age, revision, version, lease, timeMs, ordinal, attribution);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static KvItemSpan ItemOf(Arena arena, ReadOnlySpan<byte> record, scoped in VersionMetadata stamp)
+    {
+        if (stamp.IsTombstone)
+        {
+            ReadOnlySpan<byte> key = KeyAt(arena, BinaryPrimitives.ReadInt64LittleEndian(record[^sizeof(long)..]));
+            return new KvItemSpan(key, key.Length, stamp);
+        }
+
+        bool isCompressed = (BinaryPrimitives.ReadInt32LittleEndian(record) & CompressedFlag) != 0;
+        return new KvItemSpan(record[record[3]..], KeyBytesOf(record), stamp, isCompressed);
+    }
 
     private static int KeyBytesOf(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadInt32LittleEndian(record) & (CompressedFlag - 1);
 

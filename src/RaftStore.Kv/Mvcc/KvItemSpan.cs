@@ -15,7 +15,9 @@ public readonly ref struct KvItemSpan
     internal KvItemSpan(ReadOnlySpan<byte> stored, int keyBytes, scoped in VersionMetadata stamp, bool isCompressed = false)
     {
         _stored = stored;
-        (_keyBytes, _isCompressed, Stamp) = (keyBytes, isCompressed, stamp);
+        _keyBytes = keyBytes;
+        _isCompressed = isCompressed;
+        Stamp = stamp;
     }
 
     /// <summary>The key, directly followed by the value. If the value is compressed, each call allocates.</summary>

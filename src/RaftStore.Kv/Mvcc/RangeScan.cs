@@ -33,70 +33,87 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
         using StoreLock.LockScope scope = store.EnterRead(asOf);
-        for (long bytes = 0; !IsOver && maxKeys > 0 && bytes < BatchBytes; maxKeys--)
+        if (!IsOver && _generation != store.Index.Generation)
         {
-            if (_generation != store.Index.Generation)
-            {
-                _position = FindPosition();
-                _generation = store.Index.Generation;
-                Meter?.CountSearch();
-            }
-
-            IndexCursor? next = isReverse ? _position.Previous?.SkipDead(asOf, direction: -1) : _position.SkipDead(asOf, direction: 1);
-            if (next is not { } at)
-            {
-                IsOver = true;
-                break;
-            }
-
-            if (!TryPass(at, visitor, ref bytes))
-            {
-                return false;
-            }
+            _position = FindPosition();
+            _generation = store.Index.Generation;
+            Meter?.CountSearch();
         }
 
+        IndexCursor position = _position;
+        scoped ReadOnlySpan<byte> lastKey = [];
+        for (long bytes = 0; !IsOver && maxKeys > 0 && bytes < BatchBytes; maxKeys--)
+        {
+            IndexCursor? live = isReverse ? position.Previous?.SkipDead(asOf, direction: -1) : position.SkipDead(asOf, direction: 1);
+            if (live is not { } at)
+            {
+                IsOver = true;
+                return true;
+            }
+
+            store.Index.PrefetchAfter(at);
+            IndexSlot slot = at.Slot;
+            KvItemSpan item = store.ItemAt(slot.Address);
+            ReadOnlySpan<byte> key = item.Key;
+            if (IsBeyondRange(key))
+            {
+                IsOver = true;
+                return true;
+            }
+
+            Meter?.Charge(1 + (key.Length >> 10));
+            IndexCursor next = isReverse ? at : at.Next;
+            VisitedAddress = slot.Address;
+            bool hasOthers = slot.State == VersionState.Superseded || (isReverse && at.Previous?.Slot.State == VersionState.Superseded);
+            if (hasOthers && FindVersion(at, key, out next) is { } then)
+            {
+                VisitedAddress = then.Slot.Address;
+                item = store.ItemAt(VisitedAddress);
+            }
+
+            if (!item.Stamp.IsTombstone && !item.Stamp.Id.IsAfter(asOf) && !visitor(item))
+            {
+                SavePosition(position, lastKey);
+                return false;
+            }
+
+            bytes += item.Length;
+            position = next;
+            lastKey = key;
+        }
+
+        SavePosition(position, lastKey);
         return true;
     }
 
-    /// <summary>Visits the key whose version is at this position, and advances past the key.</summary>
-    private bool TryPass(IndexCursor at, ItemVisitor visitor, ref long bytes)
+    /// <summary>Finds a key's version at the scanned point in history, and the position from which the scan continues after that key.</summary>
+    /// <returns>Null if the key has no version that old.</returns>
+    private IndexCursor? FindVersion(IndexCursor at, ReadOnlySpan<byte> key, out IndexCursor next)
     {
-        store.Index.PrefetchAfter(at);
-        KeyVersion version = store[at.Slot.Address];
-        KvItemSpan item = version.AsSpan();
-        ReadOnlySpan<byte> key = item.Key;
-        if (isReverse ? key.SequenceCompareTo(range.Start.Span) < 0 : range.End is { } end && key.SequenceCompareTo(end.Span) >= 0)
+        IndexCursor oldest = isReverse ? store.Index.Seek(key).Normalized : at;
+        IndexCursor? found = store.Index.FindVersion(oldest, key, asOf);
+        next = isReverse ? oldest : store.Index.FindVersion(found ?? at, key, ChangeId.Latest)!.Value.Next;
+        return found;
+    }
+
+    private bool IsBeyondRange(ReadOnlySpan<byte> key) =>
+        isReverse ? key.SequenceCompareTo(range.Start.Span) < 0 : range.End is { } end && key.SequenceCompareTo(end.Span) >= 0;
+
+    private void SavePosition(IndexCursor position, ReadOnlySpan<byte> lastKey)
+    {
+        _position = position;
+        if (lastKey.IsEmpty)
         {
-            IsOver = true;
-            return true;
+            return;
         }
 
-        Meter?.Charge(1 + (key.Length >> 10));
-        IndexCursor next = isReverse ? at : at.Next;
-        bool exists = !version.Stamp.Id.IsAfter(asOf);
-        VisitedAddress = version.Address;
-        if (at.Slot.State == VersionState.Superseded || (isReverse && at.Previous?.Slot.State == VersionState.Superseded))
+        if (_lastKey.Length < lastKey.Length)
         {
-            IndexCursor oldest = isReverse ? store.Index.Seek(key).Normalized : at;
-            IndexCursor? found = store.Index.FindVersion(oldest, key, asOf);
-            next = isReverse ? oldest : store.Index.FindVersion(found ?? at, key, ChangeId.Latest)!.Value.Next;
-            KeyVersion? then = found is { } visible ? store[visible.Slot.Address] : null;
-            exists = then is not null;
-            item = (then ?? version).AsSpan();
-            VisitedAddress = (then ?? version).Address;
+            _lastKey = new byte[2 * lastKey.Length];
         }
 
-        if (exists && !item.Stamp.IsTombstone && !visitor(item))
-        {
-            return false;
-        }
-
-        bytes += item.Length;
-        _position = next;
-        _lastKey = _lastKey.Length < key.Length ? new byte[2 * key.Length] : _lastKey;
-        key.CopyTo(_lastKey);
-        _lastKeyBytes = key.Length;
-        return true;
+        lastKey.CopyTo(_lastKey);
+        _lastKeyBytes = lastKey.Length;
     }
 
     private IndexCursor FindPosition()

@@ -72,6 +72,9 @@ internal sealed class VersionStore : IDisposable
     /// <summary>The id of the version at an address, without decoding the rest.</summary>
     internal ChangeId IdAt(long address) => KeyVersion.IdAt(_arena, address);
 
+    /// <inheritdoc cref="KeyVersion.ItemAt"/>
+    internal KvItemSpan ItemAt(long address) => KeyVersion.ItemAt(_arena, address);
+
     /// <summary>Takes the read lock for a read at the given point in history.</summary>
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal StoreLock.LockScope EnterRead(ChangeId asOf)

@@ -310,10 +310,16 @@ internal sealed class KvState
     /// <returns>True if the entry is finished; false if more history must be dropped first.</returns>
     internal bool TryEndEntry(int maxEvents)
     {
-        // Once one event of a revision is dropped, drop the rest too, even if that exceeds the log entry's budget.
-        while (OldestEvent is { } oldest
-            && (oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsHistoryTooLarge && UsedBytes > _usedBytesBefore)))
+        while (_oldestEvent < Versions.Events.End)
         {
+            // Once one event of a revision is dropped, drop the rest too, even if that exceeds the log entry's budget.
+            KeyVersion oldest = Versions.EventAt(_oldestEvent);
+            bool isDue = oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsHistoryTooLarge && UsedBytes > _usedBytesBefore);
+            if (!isDue)
+            {
+                break;
+            }
+
             if (maxEvents-- == 0)
             {
                 return false;
@@ -413,9 +419,9 @@ internal sealed class KvState
             return;
         }
 
-        KeyVersion? found = version.IsTombstone ? Versions[version.DeletedAddress] : Versions.FindReplaced(version.Key, version.Stamp);
-        KvInvariant.Check(found is not null, "history holds an event, but not the version that it replaced");
-        KvItemSpan replaced = found.Value.AsSpan();
+        long? address = version.IsTombstone ? version.DeletedAddress : Versions.FindReplaced(version.Key, version.Stamp)?.Address;
+        KvInvariant.Check(address is not null, "history holds an event, but not the version that it replaced");
+        KvItemSpan replaced = Versions.ItemAt(address.Value);
         _totals.Remove(replaced);
         _droppedBytes += replaced.Length + KvLimits.VersionOverheadBytes;
         HasDroppedRevision &= _droppedBytes <= Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);
