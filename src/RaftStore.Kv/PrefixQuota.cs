@@ -15,8 +15,9 @@ namespace RaftStore.Kv;
 /// 16  i64  bytes used
 /// 24  i64  keys used
 /// 32  i64  the history debt
-/// 40  u32  bytes of the prefix
-/// 44  the prefix
+/// 40  i64  the peak size
+/// 48  u32  bytes of the prefix
+/// 52  the prefix
 /// </code>
 /// </remarks>
 public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, long MaxKeys, long UsedBytes = 0, long UsedKeys = 0)
@@ -27,10 +28,13 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <summary>The longest prefix, in bytes. Even with the maximum number of quotas, the prefixes total at most 1 MiB.</summary>
     public const int MaxPrefixBytes = 256;
 
-    private const int HeaderBytes = 44;
+    private const int HeaderBytes = 52;
 
     /// <summary>The bytes of history that the prefix has added, and that time has not paid off yet (ADR 51).</summary>
     public long DebtBytes { get; init; }
+
+    /// <summary>The most history, in bytes, that deleting the whole prefix would have added at any time since its debt began.</summary>
+    public long PeakBytes { get; init; }
 
     /// <summary>How many writes the quota has refused since this node loaded its state. This counter is not replicated.</summary>
     public long Refusals { get; init; }
@@ -52,7 +56,8 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     internal bool HasLimit => MaxBytes != KvLimits.None || MaxKeys != KvLimits.None;
 
     internal bool IsValid =>
-        Prefix.Length <= MaxPrefixBytes && IsNumber(MaxBytes) && IsNumber(MaxKeys) && IsNumber(UsedBytes) && IsNumber(UsedKeys) && IsNumber(DebtBytes);
+        Prefix.Length <= MaxPrefixBytes && IsNumber(MaxBytes) && IsNumber(MaxKeys) && IsNumber(UsedBytes) && IsNumber(UsedKeys) && IsNumber(DebtBytes)
+        && IsNumber(PeakBytes);
 
     internal int EncodedBytes => HeaderBytes + Prefix.Length;
 
@@ -60,7 +65,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <returns>Null if the bytes are not a quota.</returns>
     internal static PrefixQuota? Read(ref ReadOnlySpan<byte> source)
     {
-        long length = source.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(source[40..]);
+        long length = source.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(source[48..]);
         if (length > Math.Min(MaxPrefixBytes, source.Length - HeaderBytes))
         {
             return null;
@@ -74,6 +79,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
             UsedKeys: source.FieldAt(3))
         {
             DebtBytes = source.FieldAt(4),
+            PeakBytes = source.FieldAt(5),
         };
         source = source[quota.EncodedBytes..];
         return quota.IsValid && quota.HasLimit ? quota : null;
@@ -82,8 +88,8 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <summary>Writes <see cref="EncodedBytes"/> bytes.</summary>
     internal void Write(Span<byte> target)
     {
-        target.WriteFields(MaxBytes, MaxKeys, UsedBytes, UsedKeys, DebtBytes);
-        BinaryPrimitives.WriteInt32LittleEndian(target[40..], Prefix.Length);
+        target.WriteFields(MaxBytes, MaxKeys, UsedBytes, UsedKeys, DebtBytes, PeakBytes);
+        BinaryPrimitives.WriteInt32LittleEndian(target[48..], Prefix.Length);
         Prefix.Span.CopyTo(target[HeaderBytes..]);
     }
 

@@ -62,7 +62,7 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
             yield return null;
         }
 
-        state.Quotas.Set(Limits with { UsedBytes = bytes, UsedKeys = keys, DebtBytes = existing?.DebtBytes ?? 0, Refusals = existing?.Refusals ?? 0 });
+        state.Quotas.Set((existing ?? Limits) with { MaxBytes = MaxBytes, MaxKeys = MaxKeys, UsedBytes = bytes, UsedKeys = keys });
     }
 
     /// <remarks>Returns false, so that an administrator can set quotas while the store is full. This command can add only a little data, because the number of

@@ -60,12 +60,13 @@ internal sealed class HistoryThrottle(KvState state)
         state.Quotas.PayOff(long.CreateSaturating(bytes), maxDebtBytes: state.HistoryBytes);
     }
 
-    /// <summary>A tenant may replace all its data once, as far as the store has space that nobody's history needs. The debtors also share a burst.</summary>
+    /// <summary>A tenant may replace all its data once, within half of the space that history does not need. The other half is for new keys. The debtors also
+    /// share a burst.</summary>
     private long MaxDebtOf(QuotaTable.QuotaUsageMeter meter)
     {
         long othersDebtBytes = DebtBytes - meter.DebtBytes;
-        long spareBytes = FreeBytes - RoomBytes - othersDebtBytes;
+        long spareBytes = ((FreeBytes - RoomBytes) / 2) - othersDebtBytes;
         long burstBytes = RoomBytes / 4 / state.Quotas.Debtors;
-        return Math.Clamp(spareBytes, 0, meter.MaxBytes) + burstBytes;
+        return Math.Clamp(spareBytes, 0, meter.PeakBytes) + burstBytes;
     }
 }

@@ -205,6 +205,8 @@ internal sealed class QuotaTable : StateTable
     {
         CountDebt(meter.DebtBytes, bytes);
         meter.DebtBytes = bytes;
+        long sizeBytes = meter.Used.Bytes + (meter.Used.Keys * (KvLimits.VersionOverheadBytes + KvLimits.TombstoneBytes));
+        meter.PeakBytes = bytes == 0 ? 0 : Math.Max(meter.PeakBytes, sizeBytes);
         MarkChanged(meter);
     }
 
@@ -228,8 +230,6 @@ internal sealed class QuotaTable : StateTable
     {
         internal ReadOnlyMemory<byte> Prefix { get; } = quota.Prefix;
 
-        internal long MaxBytes => quota.MaxBytes;
-
         /// <summary>The quota with the longest prefix that encloses this quota's prefix, or null.</summary>
         internal QuotaUsageMeter? Outer { get; set; }
 
@@ -240,6 +240,8 @@ internal sealed class QuotaTable : StateTable
 
         internal long DebtBytes { get; set; } = quota.DebtBytes;
 
+        internal long PeakBytes { get; set; } = quota.PeakBytes;
+
         internal long Refusals { get; set; } = quota.Refusals;
 
         /// <summary>True if the table's view is out of date for this quota.</summary>
@@ -249,7 +251,7 @@ internal sealed class QuotaTable : StateTable
         internal bool Allows(QuotaUsageDelta growth)
             => (growth.Bytes <= 0 || Used.Bytes + growth.Bytes <= quota.MaxBytes) && (growth.Keys <= 0 || Used.Keys + growth.Keys <= quota.MaxKeys);
 
-        internal PrefixQuota Read() => quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, DebtBytes = DebtBytes, Refusals = Refusals };
+        internal PrefixQuota Read() => quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, DebtBytes = DebtBytes, PeakBytes = PeakBytes, Refusals = Refusals };
     }
 }
 
@@ -273,7 +275,7 @@ public sealed class QuotasView : TableView
     /// <summary>Returns a copy with all usage set to 0. The copy describes only the configured limits, so writing keys does not change its hash.</summary>
     internal QuotasView WithoutUsage()
     {
-        ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0, DebtBytes = 0 });
+        ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0, DebtBytes = 0, PeakBytes = 0 });
         return new QuotasView(limits, limits.Aggregate(UInt128.Zero, (sum, quota) => unchecked(sum + quota.Hash())));
     }
 

@@ -79,12 +79,14 @@ internal sealed class SpaceCompactor(LoopContext context, MemberPoller poller, J
     /// <summary>Tells the state machine the limit, so that it slows a tenant before this class has to compact everybody's history.</summary>
     private void PublishLimit(KvLimits limits, bool mayRaise)
     {
-        long bytes = Math.Clamp(Math.Min(_nodeQuotaBytes, Math.Max(_diskQuotaBytes, MinDiskBytes)), Setting.Min, Setting.Max);
+        // Free disk space changes all the time, and a small change is not worth a log entry. But the setting must never be too high, so it gets a margin.
+        long diskBytes = Math.Max(_diskQuotaBytes, MinDiskBytes);
+        long bytes = Math.Clamp(Math.Min(_nodeQuotaBytes, diskBytes / 8 * 7), Setting.Min, Setting.Max);
         long wanted = Math.Min(bytes, limits.EffectiveQuotaBytes);
         long current = Math.Min(limits.SpaceQuotaBytes, limits.EffectiveQuotaBytes);
-
-        // Free disk space changes all the time, and a small change is not worth a log entry.
-        if (Math.Abs(wanted - current) > current / 4 && (wanted < current || mayRaise))
+        bool isTooHigh = wanted < current && Math.Min(_nodeQuotaBytes, diskBytes) < current;
+        bool isTooLow = wanted - current > current / 4;
+        if (isTooHigh || (isTooLow && mayRaise))
         {
             proposer.TryPropose(new SettingsCommand([new KvSettingChange(Setting, bytes)]));
         }

@@ -19,7 +19,7 @@ internal static partial class ClientLog
     public static partial void ConnectionLimit(ILogger logger, int limit, string source, IPAddress address, int held, long closed);
 
     [LoggerMessage(1103, LogLevel.Warning,
-        "Closed the connection from {Client}: its open requests and unread responses held memory that is needed. "
+        "Closed the connection from {Client}, and {Others} more since the last such line: its open requests and unread responses held memory that is needed. "
         + "Make that client send fewer requests at once, or raise --max-memory")]
-    public static partial void Evicted(ILogger logger, EndPoint? client);
+    public static partial void Evicted(ILogger logger, EndPoint? client, long others);
 }

@@ -63,9 +63,9 @@ internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId cl
     public void Evict()
     {
         IsEvicted = true;
-        if (Evictions.TryPass(Environment.TickCount64, out _))
+        if (Evictions.TryPass(Environment.TickCount64, out var suppressed))
         {
-            ClientLog.Evicted(log, connection.RemoteEndPoint);
+            ClientLog.Evicted(log, connection.RemoteEndPoint, suppressed);
         }
 
         ThreadPool.UnsafeQueueUserWorkItem(static open => open.Abort(), connection, preferLocal: true);

@@ -8,8 +8,8 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Counts the frames of an HTTP/2 connection, and closes the connection if they exceed the <see cref="Http2FrameRateLimiter"/>.</summary>
 internal sealed class Http2FrameCountingReader(
-    ConnectionContext connection, IDuplexPipe transport, ClientPipeWriter output, Http2FrameRateLimiter budget, NewStreamPacer pacer, ILogger log)
-    : PipeReader, IDuplexPipe
+    ConnectionContext connection, IDuplexPipe transport, ClientPipeWriter output, Http2FrameRateLimiter budget, RetainedStreams retained,
+    NewStreamPacer pacer, ILogger log) : PipeReader, IDuplexPipe
 {
     /// <summary>How long reading pauses before a flooding connection is closed.</summary>
     private const int PauseMs = 1000;
@@ -35,14 +35,14 @@ internal sealed class Http2FrameCountingReader(
         if (Http2Detection.IsHttp2(connection))
         {
             ClientPipeWriter output = connection.Features.GetRequiredFeature<ClientPipeWriter>();
-            UnfinishedRequests unfinished = new(output.Memory);
-            Http2FrameRateLimiter budget = new(maxStreams, unfinished);
-            connection.Transport = new Http2FrameCountingReader(connection, connection.Transport, output, budget, pacer, log);
+            RetainedStreams retained = new(output.Memory);
+            Http2FrameRateLimiter budget = new(maxStreams, retained);
+            connection.Transport = new Http2FrameCountingReader(connection, connection.Transport, output, budget, retained, pacer, log);
             MeteredMemoryPool.Attach(connection);
             connection.Features.Set(budget);
-            connection.Features.Set(unfinished);
+            connection.Features.Set(retained);
             connection.Features.GetRequiredFeature<IConnectionHeartbeatFeature>()
-                .OnHeartbeat(static state => ((UnfinishedRequests)state).Expire(Environment.TickCount64), unfinished);
+                .OnHeartbeat(static state => ((RetainedStreams)state).Expire(Environment.TickCount64), retained);
             connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
         }
     }
@@ -57,10 +57,11 @@ internal sealed class Http2FrameCountingReader(
         }
 
         ValueTask<ReadResult> reading = transport.Input.ReadAsync(cancellationToken);
-        if (reading.IsCompleted && budget.HasNewStreams)
+        if (budget.HasNewStreams && (reading.IsCompleted || retained.NewCount > NewStreamPacer.MinStreams))
         {
             // Go to the end of the thread pool's common queue, behind those streams.
             await Task.Yield();
+            retained.ChargeRejected(Environment.TickCount64);
         }
 
         EndBurst();

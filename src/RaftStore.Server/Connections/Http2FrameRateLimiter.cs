@@ -13,8 +13,8 @@ namespace RaftStore.Server.Connections;
 /// </code>
 /// </remarks>
 /// <param name="maxStreams">How many streams the connection may have open.</param>
-/// <param name="unfinished">Is told of the bodies that the client begins and ends.</param>
-internal sealed class Http2FrameRateLimiter(int maxStreams, UnfinishedRequests? unfinished = null)
+/// <param name="retained">Is told of the streams that the client opens and ends.</param>
+internal sealed class Http2FrameRateLimiter(int maxStreams, RetainedStreams? retained = null)
 {
     /// <summary>How many unnecessary frames, such as empty DATA frames, a client may send per second. Ordinary clients send only a few unnecessary
     /// frames.</summary>
@@ -98,7 +98,7 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, UnfinishedRequests? 
         while (TryReadHeader(ref reader))
         {
             _skipBytes = BinaryPrimitives.ReadUInt32BigEndian(_header) >> 8;
-            TrackBody(nowMs);
+            TrackStream(nowMs);
             _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
             _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
         }
@@ -153,17 +153,22 @@ internal sealed class Http2FrameRateLimiter(int maxStreams, UnfinishedRequests? 
         return false;
     }
 
-    private void TrackBody(long nowMs)
+    private void TrackStream(long nowMs)
     {
         FrameType type = (FrameType)_header[3];
-        bool endsBody = type is FrameType.Data or FrameType.Headers && (_header[4] & EndStreamFlag) != 0;
-        if (endsBody || type == FrameType.Reset)
+        if (type == FrameType.Headers && Stream > _lastStream)
         {
-            unfinished?.Remove(Stream);
+            retained?.Open(Stream);
         }
-        else if (type == FrameType.Headers && Stream > _lastStream)
+
+        if (type is FrameType.Data or FrameType.Headers && (_header[4] & EndStreamFlag) != 0)
         {
-            unfinished?.Add(Stream, nowMs);
+            retained?.EndBody(Stream, nowMs);
+        }
+
+        if (type == FrameType.Reset)
+        {
+            retained?.Remove(Stream);
         }
     }
 

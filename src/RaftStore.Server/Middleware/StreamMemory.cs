@@ -13,8 +13,13 @@ internal readonly struct StreamMemory : IDisposable
     /// permit.</summary>
     private const int StreamBytes = 12 << 10;
 
-    /// <summary>The part of <see cref="StreamBytes"/> that is free once the response has left, even if Kestrel still drains the request.</summary>
+    /// <summary>The part of <see cref="StreamBytes"/> that is free once the response has left, even if Kestrel retains the stream.</summary>
     private const int HandlerBytes = 6 << 10;
+
+    /// <summary>The objects of a header field, without its text. <see cref="StreamBytes"/> includes those of <see cref="UsualFields"/>.</summary>
+    private const int FieldBytes = 128;
+
+    private const int UsualFields = 10;
 
     /// <summary>HTTP/2's REFUSED_STREAM: the request was not processed, and may be sent again (RFC 9113 §8.7).</summary>
     private const int RefusedStream = 7;
@@ -24,7 +29,7 @@ internal readonly struct StreamMemory : IDisposable
 
     private readonly HttpContext _context;
     private readonly ConnectionMemory? _memory;
-    private readonly UnfinishedRequests? _unfinished;
+    private readonly RetainedStreams? _retained;
     private readonly long _bytes;
 
     public StreamMemory(HttpContext context)
@@ -36,12 +41,8 @@ internal readonly struct StreamMemory : IDisposable
             return;
         }
 
-        UnfinishedRequests unfinished = context.Features.GetRequiredFeature<UnfinishedRequests>();
-        if (unfinished.BeginHandler(IdOf(context)))
-        {
-            _unfinished = unfinished;
-        }
-
+        _retained = context.Features.GetRequiredFeature<RetainedStreams>();
+        _retained.BeginHandler(IdOf(context));
         _bytes = BytesOf(context);
         if (!_memory.TryAddWork(_bytes))
         {
@@ -59,12 +60,14 @@ internal readonly struct StreamMemory : IDisposable
     {
         RequestTarget target = ApiRequest.Of(context).Target;
         long characters = target.Path.Length + target.Query.Length;
+        int fields = 0;
         foreach ((string name, StringValues values) in context.Request.Headers)
         {
             characters += name.Length + values.ToString().Length;
+            fields += values.Count;
         }
 
-        return StreamBytes + (characters * sizeof(char));
+        return StreamBytes + (characters * sizeof(char)) + (Math.Max(0, fields - UsualFields) * FieldBytes);
     }
 
     /// <summary>Refuses the request without a body, which flow control could hold back. A gRPC error consists of headers.</summary>
@@ -83,7 +86,7 @@ internal readonly struct StreamMemory : IDisposable
         if (_memory is not null)
         {
             MeteredMemoryPool.ReleaseWhenSent(_context.Response.BodyWriter, _memory, _bytes);
-            _unfinished?.EndHandler(IdOf(_context), _bytes - HandlerBytes, Environment.TickCount64);
+            _retained?.EndHandler(IdOf(_context), _bytes - HandlerBytes, Environment.TickCount64);
         }
     }
 

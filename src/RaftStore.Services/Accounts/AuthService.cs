@@ -97,7 +97,7 @@ internal sealed class AuthService(
     public async ValueTask<Problem?> PutUserAsync(ServiceCallContext call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
         Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash)
     {
-        call.Audit?.NoteAbout(string.Join(", ", [name, .. roles ?? []]));
+        call.Audit?.NoteAbout(string.Join(", role ", [name, .. roles ?? []]));
 
         // Refuse early, because hashing is slow.
         (AuthView? current, Problem? unread) = await ReadAsync(call);

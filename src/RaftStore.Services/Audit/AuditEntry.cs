@@ -62,7 +62,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     public static string OutcomeOf(Problem? problem) => problem?.Type.Name ?? Ok;
 
     /// <summary>Records which users, roles or tokens a request affects, or the limits that it sets.</summary>
-    public void NoteAbout(string? names) => _about = names is null ? null : Cut(names);
+    public void NoteAbout(string? names) => _about = string.IsNullOrEmpty(names) ? null : Cut(names);
 
     /// <summary>Records the result of a write.</summary>
     public void NoteWrite(in KvResult result, Problem? problem)

@@ -90,7 +90,8 @@ internal static class OutcomeMapper
         KvStatus.PrefixQuotaReached when result.Quota is { } quota => QuotaExceeded(quota),
         KvStatus.PrefixThrottled when result.Quota is { } quota => new Problem(ProblemType.RateLimited,
             $"The prefix '{quota.Name}' overwrites or deletes data so fast that it would push out the history of other keys. Nothing was written. "
-            + $"Try again in {result.Version} s, or ask an administrator to raise the prefix's quota or the setting historyPercent."),
+            + $"Try again in {result.Version} s, or ask an administrator to compact the history or to raise the setting historyPercent.")
+        { RetryAfterSeconds = (int)Math.Min(result.Version, QuotaRetrySeconds) },
         KvStatus.TooManyQuotas => new Problem(ProblemType.TooManyQuotas,
             $"A cluster may have {PrefixQuota.MaxCount} quotas. Delete one, or give several tenants one quota on a common prefix."),
         KvStatus.TooLarge => new Problem(ProblemType.ValueTooLarge,

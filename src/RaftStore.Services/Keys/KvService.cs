@@ -440,13 +440,14 @@ internal sealed class KvService(
 
         long revision = constraints.Revision ?? view?.Revision ?? 0;
         problem ??= constraints.At is { } at ? MomentResolver.Resolve(reader!, at, host.Time.GetUtcNow(), constraints.IsStale, out revision) : null;
-        call.Audit?.Revision = problem is null ? revision : 0;
         if (problem is not null)
         {
             reader?.Dispose();
+            return new ReadOutcome(view, problem) { Revision = revision, StalenessMs = stalenessMs };
         }
 
-        return new ReadOutcome(view, problem) { Revision = revision, StalenessMs = stalenessMs, Reader = problem is null ? reader : null };
+        call.Audit?.Revision = revision;
+        return new ReadOutcome(view, null) { Revision = revision, StalenessMs = stalenessMs, Reader = reader };
     }
 
     private Problem? CheckView(KvView? view, in ReadConstraints constraints, long stalenessMs)

@@ -50,8 +50,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "22f616ef99ec81907f800d6d8fb403d9")]
-    [InlineData(4, "ddf7fde2e21221e9166fd861f2873432")]
+    [InlineData(0, "fe135f2b481d3db2d3dcda4ff4ecde6e")]
+    [InlineData(4, "dfb2e6344fa0c27067ebe60e8205e767")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds would disagree.

@@ -40,6 +40,27 @@ public sealed class ClientPipeWriterTests
         Assert.False(client.IsClosed.IsCancellationRequested);
     }
 
+    [Fact]
+    public void Streams_InKestrelsPool_AreChargedUntilReusedOrExpired()
+    {
+        RetainedStreams retained = new(new Client(_unread, address: 1).Owner.Memory);
+        int[] streams = [1, 3, 5];
+        Array.ForEach(streams, retained.Open);
+        foreach (int stream in streams)
+        {
+            retained.EndBody(stream, nowMs: 0);
+            retained.BeginHandler(stream);
+            retained.EndHandler(stream, ConnectionMemory.StepBytes, nowMs: 0);
+        }
+
+        Assert.Equal(2 * ConnectionMemory.StepBytes, _unread.UsedBytes);
+        retained.Open(7);
+        retained.Expire(nowMs: 4999);
+        Assert.Equal(ConnectionMemory.StepBytes, _unread.UsedBytes);
+        retained.Expire(nowMs: 5000);
+        Assert.Equal(0, _unread.UsedBytes);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

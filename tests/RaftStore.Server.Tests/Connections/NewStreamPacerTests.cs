@@ -47,7 +47,8 @@ public sealed class NewStreamPacerTests
         Transport transport = new(PipeReader.Create(new ReadOnlySequence<byte>(Burst)), new Pipe().Writer);
         DefaultConnectionContext connection = new() { Transport = transport };
         ClientPipeWriter output = new(connection, client: default!, meter: null, new ActiveClientCounter(), NullLogger.Instance);
-        return new Http2FrameCountingReader(connection, transport, output, new Http2FrameRateLimiter(maxStreams: 100), pacer, NullLogger.Instance);
+        Http2FrameRateLimiter frames = new(maxStreams: 100);
+        return new Http2FrameCountingReader(connection, transport, output, frames, new RetainedStreams(output.Memory), pacer, NullLogger.Instance);
     }
 
     private static async Task<long> ReadAsync(PipeReader reader)

@@ -74,7 +74,7 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
 
         long heldBytes = client.BodyBytes + (20 * StreamBytes);
         Assert.InRange(chargedBytes, heldBytes, 3 * heldBytes);
-        await IsReleasedAsync();
+        await Eventually.HoldsAsync("only Kestrel's pool is left", () => ChargedBytes <= ConnectionMemory.StepBytes);
         Assert.False(client.IsClosed);
     }
 
@@ -121,6 +121,21 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         });
 
         await IsReleasedAsync();
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Requests_ThatKestrelRejectsItself_AreCharged(bool ends)
+    {
+        using RawHttp2 client = new(_server.BaseAddress);
+
+        await Eventually.HoldsAsync("the streams are charged", async () =>
+        {
+            await client.SendAsync(new(HttpMethod.Connect, _server.BaseAddress) { Content = new StringContent("") }, ends);
+            await client.ReadUntilAsync(() => client.OpenStreams == 0);
+            return ChargedBytes > 0;
+        });
     }
 
     [Fact]
@@ -201,7 +216,7 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         Budget.SendBuffers.Resize(ShareBytes, maxPermitBytes: 2 << 20);
         await SendAsync(client, 48, Make);
         await client.ReadUntilAsync(() => client.OpenStreams * StreamBytes <= 3 * ShareBytes);
-        await client.CancelAllAsync();
+        client.Dispose();
         await IsReleasedAsync();
 
         HttpRequestMessage Make() => FloodRequests.Make(_server.BaseAddress, route, method);

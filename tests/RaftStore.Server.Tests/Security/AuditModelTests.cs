@@ -113,7 +113,7 @@ public sealed class AuditModelTests : IAsyncLifetime
     [Theory]
     [InlineData("PUT /v1/auth/users/ada", """{"password":"another one"}""", """{"about":"ada","newPassword":true,"outcome":"ok","revision":1}""")]
     [InlineData("POST /v3/auth/user/grant", """{"user":"ada","role":"no"}""",
-        """{"about":"ada, no","outcome":"etcdserver: role name not found","revision":1}""")]
+        """{"about":"ada, role no","outcome":"etcdserver: role name not found","revision":1}""")]
     [InlineData("GET /v1/kv/k?revision=9", null, """{"key":"k","outcome":"future-revision"}""")]
     [InlineData("GET /v1/kv?prefix=k&revision=9", null, """{"prefix":"k","outcome":"future-revision"}""")]
     [InlineData("POST /v3/kv/range", """{"key":"aw==","revision":9}""", """{"key":"k","outcome":"etcdserver: mvcc: required revision is a future revision"}""")]

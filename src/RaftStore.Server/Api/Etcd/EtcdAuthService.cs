@@ -194,10 +194,10 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
         return rules ?? throw EtcdErrors.Of(refused!);
     }
 
-    /// <param name="names">The users and roles in the request, for the audit line of a refusal.</param>
+    /// <param name="names">What the request changes, and the role that it grants or revokes, for the audit line of a refusal.</param>
     private async Task<HeaderResponse> ChangeAsync(EtcdCall call, string?[] names, Func<AuthView, AuthChangeResult> decide)
     {
-        call.Service.Audit?.NoteAbout(string.Join(", ", names));
+        call.Service.Audit?.NoteAbout(string.Join(", role ", names));
         EtcdErrors.ThrowIfAny(await auth.ChangeAsync(call.Service, decide));
         return new HeaderResponse { Header = node.Header() };
     }

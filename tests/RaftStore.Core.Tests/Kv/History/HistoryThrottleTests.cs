@@ -63,8 +63,8 @@ public sealed class HistoryThrottleTests : IDisposable
     [Fact]
     public void Delete_OfMoreThanHistorysShare_KeepsTheHistoryAndNamesTheWait()
     {
-        Apply(QuotaTests.Set("t/ada/", 50_000));
-        Fill("t/ada/", keys: 3000, valueBytes: 0);
+        Apply(QuotaTests.Set("t/ada/", 60_000));
+        Fill("t/ada/", keys: 4400, valueBytes: 0);
 
         Apply(DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("t/ada/"))));
         Assert.Equal(KvStatus.Done, Apply(Put("t/bob/k", 10), elapsedMs: 300_000));
@@ -80,11 +80,11 @@ public sealed class HistoryThrottleTests : IDisposable
     public void Replace_AllOfATenantsData_IsSlowedOnlyTheSecondTime()
     {
         byte[] deleteAll = DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("big/")));
-        Apply(QuotaTests.Set("big/", 301_000));
-        Fill("big/", keys: 30, valueBytes: 10_000);
+        Apply(QuotaTests.Set("big/", 30_000));
+        Fill("big/", keys: 2000, valueBytes: 5);
 
         Apply(deleteAll);
-        Fill("big/", keys: 30, valueBytes: 10_000);
+        Fill("big/", keys: 2000, valueBytes: 5);
         Apply(deleteAll);
 
         Assert.Equal(KvStatus.PrefixThrottled, Apply(Put("big/k")));
@@ -97,11 +97,20 @@ public sealed class HistoryThrottleTests : IDisposable
         foreach (string prefix in new[] { "a/", "b/", "c/" })
         {
             Apply(QuotaTests.Set(prefix, 1 << 30));
+            Fill(prefix, keys: 15, valueBytes: 10_000);
             Assert.Contains(KvStatus.PrefixThrottled, Enumerable.Range(0, 200).Select(_ => Apply(Put(prefix))));
         }
 
         Assert.Equal(KvStatus.Done, Apply(Put("t/bob/k", 10)));
         Assert.Equal(0, _store.Current.CompactedRevision);
+    }
+
+    [Fact]
+    public void Flood_OfOneKeyUnderALargeQuota_IsSlowedAsSoonAsUnderASmallOne()
+    {
+        Apply(QuotaTests.Set("t/ada/", 1 << 30));
+
+        Assert.Contains(KvStatus.PrefixThrottled, Enumerable.Range(0, 12).Select(_ => Apply(Put("t/ada/k"))));
     }
 
     [Fact]

@@ -128,10 +128,11 @@ public sealed class QuotaTests : IDisposable
     [Fact]
     public void Result_WithAQuota_HasGoldenBytesAndIsRefusedIfTruncated()
     {
-        byte[] bytes = Bytes.Of(new KvResult(KvStatus.PrefixQuotaReached, 7, 0, 0, null) { Quota = new("a/"u8.ToArray(), 1, 2, 3, 4) { DebtBytes = 5 } });
+        PrefixQuota quota = new("a/"u8.ToArray(), 1, 2, 3, 4) { DebtBytes = 5, PeakBytes = 6 };
+        byte[] bytes = Bytes.Of(new KvResult(KvStatus.PrefixQuotaReached, 7, 0, 0, null) { Quota = quota });
 
         Assert.Equal("01150300" + "00000000" + "0700000000000000" + "0000000000000000" + "0000000000000000"
-            + "0100000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" + "0500000000000000" + "02000000" + "612F",
+            + "0100000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" + "0500000000000000" + "0600000000000000" + "02000000" + "612F",
             Convert.ToHexString(bytes));
         Assert.True(KvResult.TryRead(bytes, out KvResult read));
         Assert.Equal(bytes, Bytes.Of(read));

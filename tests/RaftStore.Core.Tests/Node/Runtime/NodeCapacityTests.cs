@@ -344,6 +344,18 @@ public sealed class NodeCapacityTests
     }
 
     [Fact]
+    public void SpaceQuota_NodesQuotaIsJustBelowTheClusters_IsReplicated()
+    {
+        long quotaBytes = KvLimits.Default.EffectiveQuotaBytes / 10 * 9;
+        TestCluster cluster = new(1, options => options with { NodeQuotaBytes = quotaBytes });
+        TestNode node = cluster.RunUntilLeader();
+
+        Do(cluster, new SetQuotaCommand("t/"u8.ToArray(), 200_000).ToBytes());
+
+        cluster.RunUntil(() => node.Replica.View!.Limits.SpaceQuotaBytes == quotaBytes, "the state machine knows the node's quota");
+    }
+
+    [Fact]
     public void History_SmallBesideKeysThatFillTheDisk_IsKept()
     {
         TestCluster cluster = new(1, segmentBytes: 256 << 10);
