@@ -20,6 +20,12 @@ internal interface IEvictable
     {
         // Most owners keep no count.
     }
+
+    /// <summary>Follows a negative <see cref="NoteHeld"/>, outside the limiter's lock.</summary>
+    void NoteReleased()
+    {
+        // Most owners keep no count.
+    }
 }
 
 /// <summary>Enforces one of the shares of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first.
@@ -337,13 +343,17 @@ internal sealed class MemoryLimiter
         {
             lock (limiter.Gate)
             {
-                if (keptBytes < Bytes)
+                if (keptBytes >= Bytes)
                 {
-                    NoteHeld(keptBytes - Bytes);
-                    limiter.Count(this, keptBytes - Bytes);
-                    Pool.Limiters.ForEach(sharing => sharing.GrantWaiting());
+                    return;
                 }
+
+                NoteHeld(keptBytes - Bytes);
+                limiter.Count(this, keptBytes - Bytes);
+                Pool.Limiters.ForEach(sharing => sharing.GrantWaiting());
             }
+
+            (owner as IEvictable)?.NoteReleased();
         }
 
         /// <inheritdoc/>

@@ -84,6 +84,9 @@ internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId cl
     /// <inheritdoc/>
     public void NoteHeld(long bytes) => Memory.AddReserved(bytes);
 
+    /// <summary>Charges what the reservation has covered, and the connection still holds.</summary>
+    public void NoteReleased() => Memory.AddWork(0);
+
     /// <summary>Announces that at least this many more bytes will be written and flushed without a pause. Until then, flushes are combined.</summary>
     public void Expect(long bytes) => _expectedBytes = SentBytes + UnflushedBytes + bytes;
 

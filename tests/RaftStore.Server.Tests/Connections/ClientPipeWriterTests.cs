@@ -41,6 +41,18 @@ public sealed class ClientPipeWriterTests
     }
 
     [Fact]
+    public void Buffers_ThatOutliveTheirReservation_AreChargedThen()
+    {
+        Client client = new(_unread, address: 1);
+        MemoryLimiter.Permit reservation = _unread.TryAcquire(client.Owner, 2 * ConnectionMemory.StepBytes)!;
+        client.Owner.Memory.AddBuffer(ConnectionMemory.StepBytes);
+
+        reservation.Dispose();
+
+        Assert.Equal(ConnectionMemory.StepBytes, _unread.UsedBytes);
+    }
+
+    [Fact]
     public void Streams_InKestrelsPool_AreChargedUntilReusedOrExpired()
     {
         RetainedStreams retained = new(new Client(_unread, address: 1).Owner.Memory);

@@ -205,7 +205,11 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         Array.ForEach(Limiters, limiter => limiter.Resize(64 << 20));
         await SendAsync(client, 6, Make);
         await client.ReadUntilAsync(() => client.UnansweredStreams == 0);
-        await client.ReadUntilAsync(() => client.OpenStreams * StreamBytes <= ChargedBytes + ConnectionMemory.FreeBytes);
+        await Eventually.HoldsAsync("the open streams are charged", async () =>
+        {
+            await client.ReadAvailableAsync();
+            return client.OpenStreams * StreamBytes <= ChargedBytes + ConnectionMemory.FreeBytes;
+        });
         await client.CancelAllAsync();
         await IsReleasedAsync();
         Assert.False(client.IsClosed);

@@ -100,6 +100,9 @@ internal sealed class RawHttp2 : IDisposable
         }
     }
 
+    /// <summary>Reads the frames that have arrived.</summary>
+    public Task ReadAvailableAsync() => ReadUntilAsync(() => _socket.Available == 0);
+
     public void Dispose()
     {
         _wire.Dispose();
