@@ -251,7 +251,8 @@ internal sealed class QuotaTable : StateTable
         internal bool Allows(QuotaUsageDelta growth)
             => (growth.Bytes <= 0 || Used.Bytes + growth.Bytes <= quota.MaxBytes) && (growth.Keys <= 0 || Used.Keys + growth.Keys <= quota.MaxKeys);
 
-        internal PrefixQuota Read() => quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, DebtBytes = DebtBytes, PeakBytes = PeakBytes, Refusals = Refusals };
+        internal PrefixQuota Read() =>
+            quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, DebtBytes = DebtBytes, PeakBytes = PeakBytes, Refusals = Refusals };
     }
 }
 
