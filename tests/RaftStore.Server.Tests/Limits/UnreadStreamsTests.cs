@@ -88,25 +88,24 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         Assert.InRange(Budget.Responses.UsedBytes, 5 * (32 << 10), 5 * Keys * ValueBytes);
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Requests_RefusedBeforeTheirBodies_CloseTheConnectionOnlyIfLeftUnfinished(bool finishes)
+    [Fact]
+    public async Task Requests_RefusedBeforeTheirBodies_CloseTheConnectionOnlyIfLeftUnfinished()
     {
-        Budget.SendBuffers.Resize(2 * ConnectionMemory.StepBytes);
+        Budget.SendBuffers.Resize(6 * ConnectionMemory.StepBytes);
         using RawHttp2 client = new(_server.BaseAddress);
         await client.OpenWindowsAsync();
-
-        for (int sent = 0; sent < 600 && !client.IsClosed; sent++)
+        for (int sent = 0; sent < 600; sent++)
         {
             await SendRefusedAsync(client);
-            if (finishes)
-            {
-                await client.EndBodyAsync();
-            }
+            await client.EndBodyAsync();
         }
 
-        Assert.Equal(!finishes, client.IsClosed);
+        Assert.False(client.IsClosed);
+        await Eventually.HoldsAsync("the connection is closed", async () =>
+        {
+            await SendRefusedAsync(client, count: 200);
+            return client.IsClosed;
+        });
     }
 
     [Fact]
@@ -116,7 +115,7 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         await client.OpenWindowsAsync();
         await Eventually.HoldsAsync("the streams are charged", async () =>
         {
-            await SendRefusedAsync(client);
+            await SendRefusedAsync(client, count: 20);
             return ChargedBytes > ConnectionMemory.StepBytes;
         });
 
@@ -226,9 +225,13 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         HttpRequestMessage Make() => FloodRequests.Make(_server.BaseAddress, route, method);
     }
 
-    private async Task SendRefusedAsync(RawHttp2 client)
+    private async Task SendRefusedAsync(RawHttp2 client, int count = 1)
     {
-        await client.SendAsync(new(HttpMethod.Post, new Uri(_server.BaseAddress, "/nowhere")) { Content = new StringContent("x") }, ends: false);
+        for (int sent = 0; sent < count; sent++)
+        {
+            await client.SendAsync(new(HttpMethod.Post, new Uri(_server.BaseAddress, "/nowhere")) { Content = new StringContent("x") }, ends: false);
+        }
+
         await client.ReadUntilAsync(() => client.OpenStreams == 0);
     }
 

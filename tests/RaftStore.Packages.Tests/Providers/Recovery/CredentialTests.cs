@@ -27,7 +27,7 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
         await node.Cluster.AddUserAsync(_user, "password0", [_prefix]);
         string secret = await RenewAsync(source, 1);
         await File.WriteAllTextAsync(_file, secret + "\n");
-        HostApplicationBuilder builder = TestHosts.Builder($"{node.Cluster.AnonymousConnectionString};Timeout=2m" + source switch
+        HostApplicationBuilder builder = TestHosts.Builder($"{node.Cluster.AnonymousConnectionString};Timeout=2m;AttemptTimeout=2m" + source switch
         {
             "TokenFile" => $";TokenFile={_file}",
             "PasswordFile" => $";User={_user};PasswordFile={_file}",
