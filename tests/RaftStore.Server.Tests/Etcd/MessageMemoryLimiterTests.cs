@@ -180,6 +180,28 @@ public sealed class MessageMemoryLimiterTests
         Assert.Equal(Enumerable.Repeat(Keys, 100), sent.Responses!.Select(part => part.ResponseRange!.Kvs!.Count));
     }
 
+    [Fact]
+    public async Task Transaction_ManyLongSorts_ReservesMemoryForTwo()
+    {
+        const int Keys = 100;
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        RequestOp[] puts = [.. Enumerable.Range(100, Keys).Select(i => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k{i}") } })];
+        long revision = (await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] })).Header!.Revision;
+        RangeRequest sorted = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l"), Revision = revision, SortTarget = SortTarget.Mod };
+        TxnRequest request = new() { Success = [.. Enumerable.Repeat(new RequestOp { RequestRange = sorted }, 50)] };
+        ManualRequest http = new();
+        EtcdCall call = new(new ServiceCallContext(default, RequiredPermission.Keys), default) { Http = http.Context };
+
+        await server.Service<EtcdTxnService>().TxnAsync(call, request);
+        long reservedBytes = http.Context.Features.Get<MemoryLimiter.Permit>()!.Bytes;
+        http.End();
+        TxnResponse sent = await etcd.CallAsync(EtcdMethods.Txn, request);
+
+        Assert.Equal(2 * Keys * (128 + "k100".Length), reservedBytes);
+        Assert.Equal(Enumerable.Repeat(Keys, 50), sent.Responses!.Select(part => part.ResponseRange!.Kvs!.Count));
+    }
+
     private static RangeResponse Response(int bytes) => new() { Kvs = [new KeyValue { Value = new byte[bytes] }] };
 
     private async Task<ManualRequest> ArriveAsync(int bytes)

@@ -15,6 +15,9 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// <summary>The key in <see cref="HttpContext.Items"/> for the bytes that the request has copied without a charge.</summary>
     private static readonly object CopiedBytes = new();
 
+    /// <summary>The key in <see cref="HttpContext.Items"/> for the reservation that the request's later sorts share.</summary>
+    private static readonly object SharedSortBytes = new();
+
     private readonly RangeCursor _cursor;
     private bool _isWritten;
 
@@ -38,17 +41,12 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
             await call.NextTimeSlice();
         }
 
-        bool isSortCharged = sortingBytes > MessageMemoryLimiter.FreeBytes;
-        if (isSortCharged && await responses.HoldAsync(call.Http!, sortingBytes) is { } refused)
-        {
-            throw EtcdErrors.OfMemory(refused);
-        }
-
+        bool mayKeepSorted = sortingBytes > MessageMemoryLimiter.FreeBytes && await ReserveSortAsync(call.Http!, sortingBytes, responses);
         DeferredKeyValueList items = new(cursor);
         await cursor.VisitAsync(call.NextTimeSlice, items.Measure);
         bool more = cursor.More;
         bool readsNow = call.Http is null || items.EncodedBytes == 0 || TryTakeFreeBytes(call.Http, items.EncodedBytes);
-        cursor.Reset(keepsSorted: readsNow || isSortCharged);
+        cursor.Reset(keepsSorted: readsNow || mayKeepSorted);
         return (readsNow ? await items.ReadNowAsync(call) : items, more);
     }
 
@@ -123,6 +121,22 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         long total = bytes + (http.Items.TryGetValue(CopiedBytes, out object? copied) ? (long)copied! : 0);
         http.Items[CopiedBytes] = total;
         return total <= MessageMemoryLimiter.FreeBytes;
+    }
+
+    /// <summary>A request keeps only its first long sort, because a transaction can have thousands. The others are repeated when they are sent, one at a
+    /// time.</summary>
+    /// <returns>True if the sorted items may stay in memory until they are sent.</returns>
+    private static async ValueTask<bool> ReserveSortAsync(HttpContext http, long bytes, MemoryLimiter responses)
+    {
+        bool isFirst = !http.Items.TryGetValue(SharedSortBytes, out object? shared);
+        long sharedBytes = (long?)shared ?? 0;
+        if (await responses.HoldAsync(http, Math.Max(0, bytes - sharedBytes)) is { } refused)
+        {
+            throw EtcdErrors.OfMemory(refused);
+        }
+
+        http.Items[SharedSortBytes] = isFirst ? 0 : Math.Max(bytes, sharedBytes);
+        return isFirst;
     }
 
     /// <summary>The length of a <see cref="KeyValue"/>. Fields with their default value are left out.</summary>
