@@ -2,8 +2,8 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits HTTP/2 frames that cause work but carry no request, per connection (RFC 9113 §10.5). Frames without a request bypass the request limits, and
-/// Kestrel does not limit them. This class reads only the frame headers; Kestrel validates the frames.</summary>
+/// <summary>Limits HTTP/2 frames that cause work but carry no request, per connection (RFC 9113 §10.5). Frames without a request bypass the request limits,
+/// and Kestrel does not limit them. This class reads only the frame headers; Kestrel validates the frames.</summary>
 /// <remarks>
 /// <code>
 ///  0  u24  bytes after this header, big-endian
