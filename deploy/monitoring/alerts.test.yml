@@ -52,74 +52,53 @@ tests:
               summary: Some members of a are down or cannot be scraped.
               runbook_url: docs/runbooks.md#raftstoremembersdown
 
-  - name: RaftStoreMemberIsolated
+  - name: RaftStoreNodeOutOfService
     interval: 1m
     input_series:
-      - { series: 'raftstore_raft_has_leader{job="a", instance="n1"}', values: 1x4 0x40 }
-      - { series: 'raftstore_raft_has_leader{job="a", instance="n2"}', values: 1x45 }
-      - { series: 'raftstore_raft_has_leader{job="b", instance="n1"}', values: 0x45 }
+      - { series: 'raftstore_health_check_failing{job="a", instance="n1", check="cluster_id", impact="out-of-service"}', values: 0x4 1x40 }
+      - { series: 'raftstore_health_check_failing{job="a", instance="n2", check="cluster_id", impact="out-of-service"}', values: 0x45 }
+      - { series: 'raftstore_health_check_failing{job="a", instance="n2", check="other", impact="warning"}', values: 1x45 }
     alert_rule_test:
-      - { alertname: RaftStoreMemberIsolated, eval_time: 6m }
-      - alertname: RaftStoreMemberIsolated
+      - { alertname: RaftStoreNodeOutOfService, eval_time: 6m }
+      - alertname: RaftStoreNodeOutOfService
         eval_time: 7m
         exp_alerts:
-          - exp_labels: { job: a, instance: n1, severity: warning }
+          - exp_labels: { job: a, instance: n1, check: cluster_id, impact: out-of-service, severity: critical }
             exp_annotations:
-              summary: n1 has no leader, but other members do.
-              runbook_url: docs/runbooks.md#raftstorememberisolated
+              summary: n1 is out of service, because its check cluster_id fails.
+              runbook_url: docs/runbooks.md#raftstorenodeoutofservice
 
-  - name: RaftStoreMemberNotServing
+  - name: RaftStoreNodeDegraded
     interval: 1m
     input_series:
-      - { series: 'raftstore_formed{job="a", instance="n1"}', values: 1x4 0x40 }
-      - { series: 'raftstore_formed{job="a", instance="n2"}', values: 1x45 }
-      - { series: 'raftstore_loading{job="a", instance="n2"}', values: 0x45 }
-      - { series: 'raftstore_loading{job="a", instance="n3"}', values: 0x4 1x40 }
+      - { series: 'raftstore_health_check_failing{job="a", instance="n1", check="disk_space", impact="degraded"}', values: 0x4 1x40 }
+      - { series: 'raftstore_health_check_failing{job="a", instance="n2", check="disk_space", impact="degraded"}', values: 0x45 }
+      - { series: 'raftstore_health_check_failing{job="a", instance="n2", check="other", impact="warning"}', values: 1x45 }
     alert_rule_test:
-      - { alertname: RaftStoreMemberNotServing, eval_time: 19m }
-      - alertname: RaftStoreMemberNotServing
-        eval_time: 20m
+      - { alertname: RaftStoreNodeDegraded, eval_time: 6m }
+      - alertname: RaftStoreNodeDegraded
+        eval_time: 7m
         exp_alerts:
-          - exp_labels: { job: a, instance: n1, severity: warning }
+          - exp_labels: { job: a, instance: n1, check: disk_space, impact: degraded, severity: critical }
             exp_annotations:
-              summary: n1 is still joining the cluster or loading its data.
-              runbook_url: docs/runbooks.md#raftstoremembernotserving
-          - exp_labels: { job: a, instance: n3, severity: warning }
-            exp_annotations:
-              summary: n3 is still joining the cluster or loading its data.
-              runbook_url: docs/runbooks.md#raftstoremembernotserving
+              summary: n1 is degraded, because its check disk_space fails.
+              runbook_url: docs/runbooks.md#raftstorenodedegraded
 
-  - name: RaftStoreMemberLagging
+  - name: RaftStoreNodeWarning
     interval: 1m
     input_series:
-      - { series: 'raftstore_raft_staleness_seconds{job="a", instance="n1"}', values: 0.2x4 60x40 }
-      - { series: 'raftstore_raft_staleness_seconds{job="a", instance="n2"}', values: 0.2x45 }
-      - { series: 'raftstore_raft_has_leader{job="a", instance="n1"}', values: 1x45 }
-      - { series: 'raftstore_raft_has_leader{job="a", instance="n2"}', values: 1x45 }
+      - { series: 'raftstore_health_check_failing{job="a", instance="n1", check="backups", impact="warning"}', values: 0x4 1x40 }
+      - { series: 'raftstore_health_check_failing{job="a", instance="n2", check="backups", impact="warning"}', values: 0x45 }
+      - { series: 'raftstore_health_check_failing{job="a", instance="n2", check="other", impact="degraded"}', values: 1x45 }
     alert_rule_test:
-      - { alertname: RaftStoreMemberLagging, eval_time: 9m }
-      - alertname: RaftStoreMemberLagging
-        eval_time: 10m
+      - { alertname: RaftStoreNodeWarning, eval_time: 6m }
+      - alertname: RaftStoreNodeWarning
+        eval_time: 7m
         exp_alerts:
-          - exp_labels: { job: a, instance: n1, severity: warning }
+          - exp_labels: { job: a, instance: n1, check: backups, impact: warning, severity: warning }
             exp_annotations:
-              summary: n1 is more than 30 seconds behind its leader.
-              runbook_url: docs/runbooks.md#raftstorememberlagging
-
-  - name: RaftStoreMemberQuarantined
-    interval: 1m
-    input_series:
-      - { series: 'raftstore_quarantined{job="a", instance="n1"}', values: 0x4 1x40 }
-      - { series: 'raftstore_quarantined{job="a", instance="n2"}', values: 0x45 }
-    alert_rule_test:
-      - { alertname: RaftStoreMemberQuarantined, eval_time: 4m }
-      - alertname: RaftStoreMemberQuarantined
-        eval_time: 5m
-        exp_alerts:
-          - exp_labels: { job: a, instance: n1, severity: critical }
-            exp_annotations:
-              summary: The data of n1 differs from that of the other members.
-              runbook_url: docs/runbooks.md#raftstorememberquarantined
+              summary: n1 needs attention, because its check backups fails.
+              runbook_url: docs/runbooks.md#raftstorenodewarning
 
   - name: RaftStoreFrequentLeaderChanges
     interval: 1m
@@ -221,21 +200,6 @@ tests:
               summary: More than 1% of the log syncs on n1 take over 250 ms.
               runbook_url: docs/runbooks.md#raftstorediskslow
 
-  - name: RaftStoreDiskStuck
-    interval: 1m
-    input_series:
-      - { series: 'raftstore_disk_stuck{job="a", instance="n1"}', values: 0x4 1x40 }
-      - { series: 'raftstore_disk_stuck{job="a", instance="n2"}', values: 0x45 }
-    alert_rule_test:
-      - { alertname: RaftStoreDiskStuck, eval_time: 5m }
-      - alertname: RaftStoreDiskStuck
-        eval_time: 6m
-        exp_alerts:
-          - exp_labels: { job: a, instance: n1, severity: critical }
-            exp_annotations:
-              summary: The log writes of n1 do not complete.
-              runbook_url: docs/runbooks.md#raftstorediskstuck
-
   - name: RaftStorePeerSlow
     interval: 1m
     input_series:
@@ -254,21 +218,6 @@ tests:
             exp_annotations:
               summary: More than 1% of the round trips from n1 to n2 take over 250 ms.
               runbook_url: docs/runbooks.md#raftstorepeerslow
-
-  - name: RaftStoreQuotaNearlyFull
-    interval: 1m
-    input_series:
-      - { series: 'raftstore_quota_alarm{job="a", instance="n1"}', values: 0x4 1x40 }
-      - { series: 'raftstore_quota_alarm{job="a", instance="n2"}', values: 0x45 }
-    alert_rule_test:
-      - { alertname: RaftStoreQuotaNearlyFull, eval_time: 9m }
-      - alertname: RaftStoreQuotaNearlyFull
-        eval_time: 10m
-        exp_alerts:
-          - exp_labels: { job: a, severity: critical }
-            exp_annotations:
-              summary: a has used 90% of its quota, or is read-only.
-              runbook_url: docs/runbooks.md#raftstorequotanearlyfull
 
   - name: RaftStorePrefixQuotaNearlyFull
     interval: 1m
@@ -293,36 +242,6 @@ tests:
               summary: The prefix 'y/' of a has used 90% of its quota.
               runbook_url: docs/runbooks.md#raftstoreprefixquotanearlyfull
 
-  - name: RaftStoreDiskFull
-    interval: 1m
-    input_series:
-      - { series: 'raftstore_log_has_space{job="a", instance="n1"}', values: 1x4 0x40 }
-      - { series: 'raftstore_log_has_space{job="a", instance="n2"}', values: 1x45 }
-    alert_rule_test:
-      - { alertname: RaftStoreDiskFull, eval_time: 5m }
-      - alertname: RaftStoreDiskFull
-        eval_time: 6m
-        exp_alerts:
-          - exp_labels: { job: a, instance: n1, severity: critical }
-            exp_annotations:
-              summary: The disk of n1 is full.
-              runbook_url: docs/runbooks.md#raftstorediskfull
-
-  - name: RaftStoreMemoryLow
-    interval: 1m
-    input_series:
-      - { series: 'raftstore_has_memory{job="a", instance="n1"}', values: 1x4 0x40 }
-      - { series: 'raftstore_has_memory{job="a", instance="n2"}', values: 1x45 }
-    alert_rule_test:
-      - { alertname: RaftStoreMemoryLow, eval_time: 9m }
-      - alertname: RaftStoreMemoryLow
-        eval_time: 10m
-        exp_alerts:
-          - exp_labels: { job: a, instance: n1, severity: warning }
-            exp_annotations:
-              summary: n1 is close to its memory budget.
-              runbook_url: docs/runbooks.md#raftstorememorylow
-
   - name: RaftStoreConnectionsNearLimit
     interval: 1m
     input_series:
@@ -339,66 +258,3 @@ tests:
             exp_annotations:
               summary: n1 has used 90% of its client connections.
               runbook_url: docs/runbooks.md#raftstoreconnectionsnearlimit
-
-  - name: RaftStoreCertificateExpiring
-    interval: 1m
-    input_series:
-      - { series: 'raftstore_certificate_expiry_timestamp_seconds{job="a", instance="n1", for="nodes"}', values: 1210200x45 }
-      - { series: 'raftstore_certificate_expiry_timestamp_seconds{job="a", instance="n1", for="clients"}', values: 9000000x45 }
-    alert_rule_test:
-      - { alertname: RaftStoreCertificateExpiring, eval_time: 10m }
-      - alertname: RaftStoreCertificateExpiring
-        eval_time: 11m
-        exp_alerts:
-          - exp_labels: { job: a, instance: n1, for: nodes, severity: warning }
-            exp_annotations:
-              summary: The certificate of n1 for nodes expires within 14 days.
-              runbook_url: docs/runbooks.md#raftstorecertificateexpiring
-
-  - name: RaftStoreAuditLinesDropped
-    interval: 1m
-    input_series:
-      - { series: 'raftstore_audit_lines_dropped_total{job="a", instance="n1"}', values: 0x4 3x40 }
-      - { series: 'raftstore_audit_lines_dropped_total{job="a", instance="n2"}', values: 0x45 }
-    alert_rule_test:
-      - { alertname: RaftStoreAuditLinesDropped, eval_time: 4m }
-      - alertname: RaftStoreAuditLinesDropped
-        eval_time: 5m
-        exp_alerts:
-          - exp_labels: { job: a, instance: n1, severity: warning }
-            exp_annotations:
-              summary: n1 cannot write its audit log.
-              runbook_url: docs/runbooks.md#raftstoreauditlinesdropped
-
-  - name: RaftStoreBackupFailing
-    interval: 1m
-    input_series:
-      - { series: 'raftstore_backup_failing{job="a", instance="n1"}', values: 0x4 1x40 }
-      - { series: 'raftstore_backup_failing{job="a", instance="n2"}', values: 0x45 }
-    alert_rule_test:
-      - { alertname: RaftStoreBackupFailing, eval_time: 19m }
-      - alertname: RaftStoreBackupFailing
-        eval_time: 20m
-        exp_alerts:
-          - exp_labels: { job: a, severity: warning }
-            exp_annotations:
-              summary: The backups of a fail.
-              runbook_url: docs/runbooks.md#raftstorebackupfailing
-
-  - name: RaftStoreBackupOverdue
-    interval: 1m
-    input_series:
-      - { series: 'raftstore_backup_last_success_timestamp_seconds{job="a", instance="n1"}', values: 60x60 }
-      - { series: 'raftstore_backup_interval_seconds{job="a", instance="n1"}', values: 600x60 }
-      - { series: 'raftstore_backup_last_success_timestamp_seconds{job="b", instance="n1"}', values: 60x60 }
-      - { series: 'raftstore_backup_last_success_timestamp_seconds{job="b", instance="n2"}', values: 0+60x60 }
-      - { series: 'raftstore_backup_interval_seconds{job="b", instance="n1"}', values: 600x60 }
-    alert_rule_test:
-      - { alertname: RaftStoreBackupOverdue, eval_time: 36m }
-      - alertname: RaftStoreBackupOverdue
-        eval_time: 37m
-        exp_alerts:
-          - exp_labels: { job: a, severity: critical }
-            exp_annotations:
-              summary: a has had no backup for two intervals.
-              runbook_url: docs/runbooks.md#raftstorebackupoverdue

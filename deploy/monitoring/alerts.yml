@@ -34,42 +34,32 @@ groups:
           summary: "Some members of {{ $labels.job }} are down or cannot be scraped."
           runbook_url: docs/runbooks.md#raftstoremembersdown
 
-      - alert: RaftStoreMemberIsolated
-        expr: |
-          raftstore_raft_has_leader == 0
-            and on (namespace, job) max by (namespace, job) (raftstore_raft_has_leader) == 1
+      - alert: RaftStoreNodeOutOfService
+        expr: raftstore_health_check_failing{impact="out-of-service"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} is out of service, because its check {{ $labels.check }} fails."
+          runbook_url: docs/runbooks.md#raftstorenodeoutofservice
+
+      - alert: RaftStoreNodeDegraded
+        expr: raftstore_health_check_failing{impact="degraded"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} is degraded, because its check {{ $labels.check }} fails."
+          runbook_url: docs/runbooks.md#raftstorenodedegraded
+
+      - alert: RaftStoreNodeWarning
+        expr: raftstore_health_check_failing{impact="warning"} == 1
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has no leader, but other members do."
-          runbook_url: docs/runbooks.md#raftstorememberisolated
-
-      - alert: RaftStoreMemberNotServing
-        expr: raftstore_formed == 0 or raftstore_loading == 1
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} is still joining the cluster or loading its data."
-          runbook_url: docs/runbooks.md#raftstoremembernotserving
-
-      - alert: RaftStoreMemberLagging
-        expr: raftstore_raft_staleness_seconds > 30 and raftstore_raft_has_leader == 1
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} is more than 30 seconds behind its leader."
-          runbook_url: docs/runbooks.md#raftstorememberlagging
-
-      - alert: RaftStoreMemberQuarantined
-        expr: raftstore_quarantined == 1
-        labels:
-          severity: critical
-        annotations:
-          summary: "The data of {{ $labels.instance }} differs from that of the other members."
-          runbook_url: docs/runbooks.md#raftstorememberquarantined
+          summary: "{{ $labels.instance }} needs attention, because its check {{ $labels.check }} fails."
+          runbook_url: docs/runbooks.md#raftstorenodewarning
 
       - alert: RaftStoreFrequentLeaderChanges
         expr: max by (namespace, job) (increase(raftstore_raft_leaders_seen_total[15m])) > 6
@@ -127,15 +117,6 @@ groups:
           summary: "More than 1% of the log syncs on {{ $labels.instance }} take over 250 ms."
           runbook_url: docs/runbooks.md#raftstorediskslow
 
-      - alert: RaftStoreDiskStuck
-        expr: raftstore_disk_stuck == 1
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: "The log writes of {{ $labels.instance }} do not complete."
-          runbook_url: docs/runbooks.md#raftstorediskstuck
-
       - alert: RaftStorePeerSlow
         expr: histogram_quantile(0.99, rate(raftstore_peer_round_trip_duration_seconds_bucket[5m])) > 0.25
         for: 10m
@@ -144,15 +125,6 @@ groups:
         annotations:
           summary: "More than 1% of the round trips from {{ $labels.instance }} to {{ $labels.peer }} take over 250 ms."
           runbook_url: docs/runbooks.md#raftstorepeerslow
-
-      - alert: RaftStoreQuotaNearlyFull
-        expr: max by (namespace, job) (raftstore_quota_alarm) == 1
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.job }} has used 90% of its quota, or is read-only."
-          runbook_url: docs/runbooks.md#raftstorequotanearlyfull
 
       - alert: RaftStorePrefixQuotaNearlyFull
         expr: >
@@ -166,24 +138,6 @@ groups:
           summary: "The prefix '{{ $labels.prefix }}' of {{ $labels.job }} has used 90% of its quota."
           runbook_url: docs/runbooks.md#raftstoreprefixquotanearlyfull
 
-      - alert: RaftStoreDiskFull
-        expr: raftstore_log_has_space == 0
-        for: 1m
-        labels:
-          severity: critical
-        annotations:
-          summary: "The disk of {{ $labels.instance }} is full."
-          runbook_url: docs/runbooks.md#raftstorediskfull
-
-      - alert: RaftStoreMemoryLow
-        expr: raftstore_has_memory == 0
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} is close to its memory budget."
-          runbook_url: docs/runbooks.md#raftstorememorylow
-
       - alert: RaftStoreConnectionsNearLimit
         expr: raftstore_client_connections / raftstore_client_connections_limit > 0.9
         for: 5m
@@ -192,39 +146,3 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used 90% of its client connections."
           runbook_url: docs/runbooks.md#raftstoreconnectionsnearlimit
-
-      - alert: RaftStoreCertificateExpiring
-        expr: raftstore_certificate_expiry_timestamp_seconds - time() < 14 * 86400
-        labels:
-          severity: warning
-        annotations:
-          summary: "The certificate of {{ $labels.instance }} for {{ $labels.for }} expires within 14 days."
-          runbook_url: docs/runbooks.md#raftstorecertificateexpiring
-
-      - alert: RaftStoreAuditLinesDropped
-        expr: increase(raftstore_audit_lines_dropped_total[10m]) > 0
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} cannot write its audit log."
-          runbook_url: docs/runbooks.md#raftstoreauditlinesdropped
-
-      - alert: RaftStoreBackupFailing
-        expr: max by (namespace, job) (raftstore_backup_failing) == 1
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: "The backups of {{ $labels.job }} fail."
-          runbook_url: docs/runbooks.md#raftstorebackupfailing
-
-      - alert: RaftStoreBackupOverdue
-        expr: |
-          time() - max by (namespace, job) (raftstore_backup_last_success_timestamp_seconds)
-            > 2 * max by (namespace, job) (raftstore_backup_interval_seconds)
-        for: 15m
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.job }} has had no backup for two intervals."
-          runbook_url: docs/runbooks.md#raftstorebackupoverdue

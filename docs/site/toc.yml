@@ -60,6 +60,7 @@ items:
   - name: Monitor
     href: ../monitoring.md
     items:
+    - { name: Health checks, href: ../health.md }
     - { name: Dashboard, href: ../dashboard.md }
     - { name: Runbooks, href: ../runbooks.md }
     - { name: Measure performance, href: ../benchmarks.md }

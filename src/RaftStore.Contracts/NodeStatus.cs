@@ -52,18 +52,12 @@ public sealed record NodeStatus(
     /// <summary>The names of the members that have exited because their data directories are older copies; absent if this node knows of none.</summary>
     public IReadOnlyList<string>? OlderCopyPeers { get; init; }
 
-    /// <summary>True while this node's automatic backups are failing; otherwise absent. <see cref="BackupStatus.LastError"/> has the reason.</summary>
-    public bool? BackupsFailing { get; init; }
+    /// <summary>The health checks that fail on this node, the gravest first; absent if all pass.</summary>
+    public IReadOnlyList<HealthProblem>? Problems { get; init; }
 
     /// <summary>The five clients with the most requests in this node's fair queues; absent if no request is queued. Only callers with the <c>metrics</c>
     /// permission see this field.</summary>
     public IReadOnlyList<QueuedClient>? Queued { get; init; }
-
-    /// <summary>True if a write to the Raft log has been stuck for longer than the maximum election timeout; otherwise absent.</summary>
-    public bool? DiskStuck { get; init; }
-
-    /// <summary>True if the leader's entries have waited for seconds, and none was committed; otherwise absent.</summary>
-    public bool? CommitStalled { get; init; }
 
     /// <summary>The node's <c>--zone</c>; absent if it has none. For the zone in the cluster's configuration, see <see cref="ClusterMember.Zone"/>.</summary>
     public string? Zone { get; init; }
@@ -94,7 +88,7 @@ public sealed record ConnectionUse(int Open = 0, int Limit = 0, string? LimitedB
 public sealed record RaftTimeouts(int HeartbeatIntervalMs = 0, int ElectionTimeoutMinMs = 0);
 
 /// <summary>The subset of <see cref="NodeStatus"/> that is available while a node reads its data or waits for the bootstrap.</summary>
-public sealed record StartupStatus(string Name, string Phase, string Detail, long UptimeMs, string Version);
+public sealed record StartupStatus(string Name, string Phase, string Detail, long UptimeMs, string Version, IReadOnlyList<HealthProblem> Problems);
 
 /// <summary>How full the store is on a node.</summary>
 /// <param name="UsedBytes">The bytes that count towards the quota; needs the permission <c>metrics</c>.</param>

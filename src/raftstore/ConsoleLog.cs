@@ -82,6 +82,9 @@ internal static partial class ConsoleLog
     [LoggerMessage(1007, LogLevel.Warning, "Cannot notify the service manager at NOTIFY_SOCKET={Socket}: {Why}")]
     public static partial void NotifyFailed(ILogger logger, string socket, string why);
 
+    [LoggerMessage(1024, LogLevel.Warning, "Waiting for {Missing}. The node starts as soon as it is there; if the setting is wrong, stop the node")]
+    public static partial void Waiting(ILogger logger, string missing);
+
     [LoggerMessage(1009, LogLevel.Information, "{Signal}: stopping; a second signal ends the process at once")]
     public static partial void Signalled(ILogger logger, PosixSignal signal);
 

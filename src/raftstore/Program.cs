@@ -3,11 +3,12 @@ using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using RaftStore.Cluster.Settings;
+using RaftStore.Contracts;
 using RaftStore.Daemon.CommandLine;
 using RaftStore.Daemon.Recovery;
 using RaftStore.Server;
 using RaftStore.Server.Connections;
-using RaftStore.Services.Status;
+using RaftStore.Services.Health;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
@@ -19,11 +20,16 @@ internal static partial class Program
     /// <summary>How long a dying process waits for its last line to be written.</summary>
     private const int LastLineMs = 1000;
 
+    /// <summary>How often a node that cannot start, or is not ready, looks again.</summary>
+    private const int RetryMs = 250;
+
     /// <summary>The exit code that a shell reports for a process ended by SIGTERM.</summary>
     private const int SecondSignalExitCode = 128 + 15;
 
     private static bool _logsJson;
     private static bool _isOutOfMemory;
+
+    private static string? NotifySocket => Environment.GetEnvironmentVariable("NOTIFY_SOCKET");
 
     /// <returns>An exit code; <c>raftstore --help</c> lists them.</returns>
     private static async Task<int> Main(string[] args)
@@ -91,6 +97,7 @@ internal static partial class Program
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnStopSignal);
         try
         {
+            await WaitForStartConditionsAsync(settings, log, stop.Token);
             ProcessTuning tuning = new();
             for (bool starts = true; starts && !stop.IsCancellationRequested;)
             {
@@ -101,7 +108,7 @@ internal static partial class Program
                     ConsoleLog.Reloading(log);
                     server.ReloadCertificates();
                 });
-                _ = FinishStartupAsync(server, log);
+                _ = NotifyWhenReadyAsync(server, log);
                 await using CancellationTokenRegistration stopping = stop.Token.Register(() => _ = server.StopAsync(CancellationToken.None));
                 await server.Completion;
                 starts = server.WantsToRejoin;
@@ -125,14 +132,46 @@ internal static partial class Program
         }
     }
 
-    private static async Task FinishStartupAsync(RaftStoreServer server, ILogger log)
+    private static async Task WaitForStartConditionsAsync(ServerSettings settings, ILogger log, CancellationToken stop)
     {
-        NodeService node = server.Services.GetRequiredService<NodeService>();
-        server.Stopping.Register(() => Notify(server.WantsToRejoin ? "STATUS=Joining the cluster again" : "STOPPING=1", log));
-        await node.WaitUntilServingAsync(server.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!server.Stopping.IsCancellationRequested)
+        string? reported = null;
+        while (StartConditions.FindMissing(settings) is { } missing)
         {
-            Notify("READY=1", log);
+            if (missing != reported)
+            {
+                reported = missing;
+                ConsoleLog.Waiting(log, missing);
+                Notify($"STATUS=Waiting for {missing}", log);
+            }
+
+            await Task.Delay(RetryMs, stop);
+        }
+    }
+
+    /// <summary>Tells systemd when the node is ready, and until then why it is not. So <c>systemctl restart</c> returns only once the node has rejoined, and a
+    /// rolling restart stops at the first node that cannot.</summary>
+    private static async Task NotifyWhenReadyAsync(RaftStoreServer server, ILogger log)
+    {
+        HealthService health = server.Services.GetRequiredService<HealthService>();
+        server.Stopping.Register(() => Notify(server.WantsToRejoin ? "STATUS=Joining the cluster again" : "STOPPING=1", log));
+        HealthProblem? reported = null;
+        while (NotifySocket is not null && !server.Stopping.IsCancellationRequested)
+        {
+            HealthProblem? problem = await health.ProbeReadinessAsync(showsDetails: true);
+            if (problem is null)
+            {
+                Notify("READY=1", log);
+                Notify("STATUS=", log);
+                return;
+            }
+
+            if (problem != reported)
+            {
+                reported = problem;
+                Notify($"STATUS={problem.Check}: {problem.Message.ReplaceLineEndings(" ")} {problem.Remedy}", log);
+            }
+
+            await Task.Delay(RetryMs);
         }
     }
 
@@ -140,7 +179,7 @@ internal static partial class Program
     /// systemd.</summary>
     private static void Notify(string state, ILogger log)
     {
-        if (Environment.GetEnvironmentVariable("NOTIFY_SOCKET") is not { Length: > 0 } path)
+        if (NotifySocket is not { Length: > 0 } path)
         {
             return;
         }
@@ -148,7 +187,7 @@ internal static partial class Program
         try
         {
             using Socket socket = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified) { Blocking = false };
-            socket.SendTo(Encoding.ASCII.GetBytes(state), new UnixDomainSocketEndPoint(path[0] == '@' ? "\0" + path[1..] : path));
+            socket.SendTo(Encoding.UTF8.GetBytes(state), new UnixDomainSocketEndPoint(path[0] == '@' ? "\0" + path[1..] : path));
         }
         catch (Exception e) when (e is SocketException or ArgumentException)
         {

@@ -14,8 +14,8 @@ internal sealed record BootstrapEnvironment(IBootstrapNetwork Network, PeerNetwo
     public long NowMs => (long)Time.GetElapsedTime(0).TotalMilliseconds;
 
     /// <summary>The environment of a real node.</summary>
-    public static BootstrapEnvironment OfSystem(PeerNetwork peers, TimeProvider time, string? joinToken, Action<Exception> fail) => new(
-        new SocketBootstrapNetwork(peers.Sockets, joinToken), peers, time,
+    public static BootstrapEnvironment OfSystem(PeerNetwork peers, TimeProvider time, string? joinTokenFile, Action<Exception> fail) => new(
+        new SocketBootstrapNetwork(peers.Sockets, joinTokenFile), peers, time,
         () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))), fail);
 
     /// <summary>A random number from 0 to below 1, for jitter.</summary>

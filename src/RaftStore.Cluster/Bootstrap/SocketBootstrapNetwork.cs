@@ -7,8 +7,8 @@ using RaftStore.Contracts.Tls;
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>The real network: DNS, sockets, TLS and HTTP.</summary>
-/// <param name="joinToken">The bearer token for HTTP requests; null for none.</param>
-internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinToken) : IBootstrapNetwork
+/// <param name="joinTokenFile">The file with the bearer token for HTTP requests; null for none.</param>
+internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTokenFile) : IBootstrapNetwork
 {
     /// <summary>The longest HTTP response accepted: enough for a configuration with a thousand members.</summary>
     private const int MaxResponseBytes = 4 << 20;
@@ -60,9 +60,26 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
         using HttpClient client = new(handler) { Timeout = TimeSpan.FromMilliseconds(timeoutMs), MaxResponseContentBufferSize = MaxResponseBytes };
         using HttpRequestMessage request = new(HttpMethod.Post, url) { Content = new ByteArrayContent(json) };
         request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
-        request.Headers.Authorization = joinToken is null ? null : new AuthenticationHeaderValue("Bearer", joinToken);
+        request.Headers.Authorization = joinTokenFile is null ? null : new AuthenticationHeaderValue("Bearer", ReadToken(joinTokenFile));
         using HttpResponseMessage response = await client.SendAsync(request, cancellationToken);
         return (response.StatusCode, await response.Content.ReadAsStringAsync(cancellationToken));
+    }
+
+    /// <summary>Reads the token for each request, because it may come late or be renewed, and a member does not need it any more.</summary>
+    /// <exception cref="HttpRequestException">There is no token yet.</exception>
+    private static string ReadToken(string path)
+    {
+        string token;
+        try
+        {
+            token = File.ReadAllText(path).Trim();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new HttpRequestException($"--join-token-file cannot be read: {e.Message}");
+        }
+
+        return token.Length > 0 ? token : throw new HttpRequestException($"--join-token-file {path} is empty");
     }
 
     /// <summary>Peer sockets and resolvers block, so each call gets its own thread and leaves the thread pool free for requests.</summary>

@@ -49,6 +49,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     private PeerListener? _listener;
     private Bootstrapper? _bootstrapper;
     private RunningNode? _running;
+    private ForeignNodeFinder? _foreignNodes;
     private MembersView? _members;
     private Task? _stopping; // written under _gate
     private Task? _transfer; // under _gate
@@ -124,8 +125,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <summary>The certificates for peers; null without TLS.</summary>
     internal TlsFiles? PeerCertificates { get; }
 
-    /// <summary>All certificates of this node.</summary>
-    internal IEnumerable<TlsFiles> Certificates => new[] { ClientCertificates, PeerCertificates }.OfType<TlsFiles>();
+    /// <inheritdoc/>
+    public override IEnumerable<TlsFiles> Certificates => new[] { ClientCertificates, PeerCertificates }.OfType<TlsFiles>();
+
+    /// <inheritdoc/>
+    public override ForeignNodes ForeignNodes => Volatile.Read(ref _foreignNodes)?.Found ?? ForeignNodes.None;
 
     /// <summary>The fault injector, or null if it is off.</summary>
     internal FaultInjector? Faults { get; }
@@ -289,14 +293,14 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             _directory = DataDirectory.Open(Files, _settings.DataPath);
             NodeIdentity? identity = CheckedIdentity(_directory, initialMembers);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
-            BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(_network, Time, _settings.JoinToken, Fail);
-            Bootstrapper bootstrapper = new(_settings, _directory, identity, initialMembers, environment, _log, Run);
+            BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(_network, Time, _settings.JoinTokenFile, Fail);
+            Bootstrapper bootstrapper = new(_settings, _directory, identity, initialMembers, environment, _log, formed => Run(formed, environment));
             Volatile.Write(ref _bootstrapper, bootstrapper);
             _listener = new PeerListener(_settings.PeerListen, bootstrapper.Acceptor, _network.Limits, _network.Sockets, _network.Log, Fail);
             PeerAddress = _listener.Address;
             if (isFormed)
             {
-                Run(identity!);
+                Run(identity!, environment);
                 if (_progress.IsAbandoned)
                 {
                     return;
@@ -356,7 +360,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         return identity;
     }
 
-    private void Run(NodeIdentity identity)
+    private void Run(NodeIdentity identity, BootstrapEnvironment environment)
     {
         lock (_lifecycle)
         {
@@ -376,6 +380,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 return;
             }
 
+            PeerTransport transport = running.Transport;
+            ForeignNodeFinder finder = new(_settings, transport.Self, () => transport.Members, transport.HasConnectionFrom, environment);
+            Volatile.Write(ref _foreignNodes, finder);
+            environment.Start(() => finder.RunAsync(Stopping));
+
             // The node dials as soon as it runs, so it can be refused before Fail knows which node to halt.
             Interlocked.Exchange(ref _running, running);
             if (Volatile.Read(ref _failure) is { } early)
@@ -383,7 +392,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 running.Halt(early);
             }
 
-            _bootstrapper.Enter(running.Transport);
+            _bootstrapper.Enter(transport);
             _started.SetResult(running.Replica);
         }
     }

@@ -1,6 +1,8 @@
 using System.Security.Cryptography;
+using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
 
@@ -52,6 +54,12 @@ internal abstract class ReplicaHost(ServerSettings settings, TimeProvider time)
 
     /// <summary>The members in the applied state; null before the node has started.</summary>
     public virtual Configuration? Members => Replica?.Status.AppliedConfiguration;
+
+    /// <summary>All certificates of this node.</summary>
+    public virtual IEnumerable<TlsFiles> Certificates => [];
+
+    /// <inheritdoc cref="ForeignNodeFinder.Found"/>
+    public virtual ForeignNodes ForeignNodes => ForeignNodes.None;
 
     /// <summary>True if this node is a read replica; false before the node has started.</summary>
     public bool IsReadReplica => Started is { Identity.IsReadReplica: true };

@@ -99,24 +99,6 @@ internal sealed class FlagSet
         return entries.Contains("") ? throw Invalid(name, "has an empty entry: remove the extra comma.") : [.. entries];
     }
 
-    /// <summary>The trimmed content of a file; null if the flag was not given.</summary>
-    public string? FileContent(FlagGroup group, string name, string description)
-    {
-        if (Text(group, name, "FILE", description) is not { } path)
-        {
-            return null;
-        }
-
-        try
-        {
-            return File.ReadAllText(path).Trim() is { Length: > 0 } text ? text : throw Invalid(name, "is an empty file.");
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw Invalid(name, $"cannot be read: {e.Message}");
-        }
-    }
-
     /// <summary>A flag without a value, off by default.</summary>
     public bool Switch(FlagGroup group, string name, string description) => Text(group, name, "", description, "off") switch
     {

@@ -48,8 +48,9 @@ internal sealed record ServerSettings(FlagSet Flags)
         "Joins a running cluster: the client URLs of some of its members. The node catches up as a learner, then becomes a voter. A node that has already "
         + "joined simply restarts. Not with --cluster or --discover.");
 
-    public string? JoinToken { get; } = Flags.FileContent(FlagGroup.Joining, "join-token-file",
-        "A file with a token that has the permission 'members', to join a cluster with authentication. Without it, the cluster sees this node's certificate.");
+    public string? JoinTokenFile { get; } = Flags.Text(FlagGroup.Joining, "join-token-file", "FILE",
+        "A file with a token that has the permission 'members', to join a cluster with authentication. It is read only while the node joins. Without it, "
+        + "the cluster sees this node's certificate.");
 
     public string? DiscoverUrl { get; } = Flags.Text(FlagGroup.Joining, "discover", "dns://NAME:PORT",
         "Finds the other nodes through DNS: the A and AAAA records of NAME, with PORT as the peer port of all of them. The node joins the cluster that it "

@@ -6,11 +6,8 @@ internal static partial class SecurityLog
     [LoggerMessage(2700, LogLevel.Information, "The certificate for {Purpose} is {Subject}, valid until {NotAfter:u}")]
     public static partial void CertificateInUse(ILogger log, string purpose, string subject, DateTime notAfter);
 
-    [LoggerMessage(2702, LogLevel.Warning, "The certificate for {Purpose} expires at {NotAfter:u}: replace {Path} and its key")]
-    public static partial void CertificateExpires(ILogger log, string purpose, DateTime notAfter, string path);
-
-    [LoggerMessage(2705, LogLevel.Warning, "The CA for {Purpose} expires at {NotAfter:u}: see 'Change the CA' in docs/tls.md")]
-    public static partial void AuthorityExpires(ILogger log, string purpose, DateTime notAfter);
+    [LoggerMessage(2702, LogLevel.Warning, "{Expiry}. Its files are {Files}; docs/tls.md says how to replace them")]
+    public static partial void CertificateExpires(ILogger log, string expiry, string files);
 
     [LoggerMessage(2703, LogLevel.Error, "The audit log {Path} cannot be written: {Why}")]
     public static partial void AuditFailed(ILogger logger, string path, string why);

@@ -11,9 +11,6 @@ internal sealed class TlsFiles : IDisposable
     /// symbolic links.</summary>
     private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>Daily log warnings begin this long before a certificate expires.</summary>
-    private static readonly TimeSpan Notice = TimeSpan.FromDays(30);
-
     private readonly Lock _looking = new();
     private readonly TlsPaths _paths;
     private readonly Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> _findFaults;
@@ -95,6 +92,7 @@ internal sealed class TlsFiles : IDisposable
 
             Trust.Replace(next.Authorities);
             Volatile.Write(ref _current, next);
+            _warned = default;
             SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);
         }
         catch (Exception e) when (IsBadFile(e))
@@ -121,19 +119,10 @@ internal sealed class TlsFiles : IDisposable
     private void WarnBeforeExpiry()
     {
         DateTime now = DateTime.UtcNow;
-        if (Current.FirstExpiry - now >= Notice || now - _warned <= TimeSpan.FromDays(1))
+        if (now - _warned > TimeSpan.FromDays(1) && Current.DescribeExpiry(Purpose, now) is { } warning)
         {
-            return;
-        }
-
-        _warned = now;
-        if (Current.CaNotAfter <= Current.NotAfter)
-        {
-            SecurityLog.AuthorityExpires(_log, Purpose, Current.FirstExpiry);
-        }
-        else
-        {
-            SecurityLog.CertificateExpires(_log, Purpose, Current.NotAfter, _paths.Certificate);
+            _warned = now;
+            SecurityLog.CertificateExpires(_log, warning, FileNames);
         }
     }
 

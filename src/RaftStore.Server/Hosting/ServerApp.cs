@@ -7,6 +7,7 @@ using RaftStore.Services.Accounts;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Fairness;
+using RaftStore.Services.Health;
 using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Leases;
@@ -79,6 +80,7 @@ internal static class ServerApp
         services.AddSingleton<Authenticator>();
         services.AddSingleton<NodeQuota>();
         services.AddSingleton<NodeService>();
+        services.AddSingleton<HealthService>();
         services.AddSingleton<TrafficSampler>();
         services.AddSingleton<KeyTreeService>();
         services.AddSingleton<KvService>();

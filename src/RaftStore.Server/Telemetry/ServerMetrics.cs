@@ -8,6 +8,7 @@ using RaftStore.Server.Connections;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Fairness;
+using RaftStore.Services.Health;
 using RaftStore.Services.Memory;
 
 namespace RaftStore.Server.Telemetry;
@@ -17,7 +18,7 @@ namespace RaftStore.Server.Telemetry;
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ServerMetrics(
     Meter meter, NodeService node, MemoryUsageService memory, ClientConnections connections, ServerSettings settings, FairQueuing fairness, KvService store,
-    AuditLog? audit = null, BackupScheduler? backups = null)
+    HealthService health, AuditLog? audit = null, BackupScheduler? backups = null)
 {
     public void Declare()
     {
@@ -66,10 +67,6 @@ internal sealed class ServerMetrics(
             () => node.Status.FreshAsOfMs is >= 0 and long freshMs ? Math.Max(0, node.Clock.NowMs - freshMs) / 1e3 : null);
         Member("raftstore_raft_quorum_round_trip_seconds", "A voter's shortest round trip to a quorum in the last 3 s, in steps of about 10 ms.",
             () => node.Status.QuorumRoundTripMs is >= 0 and long roundTripMs ? roundTripMs / 1e3 : null);
-        Member("raftstore_quarantined", "1 while the node's state is known to differ from the others'.", () => Flag(node.Status.Divergence is not null));
-        Member("raftstore_loading", "1 while the node loads a snapshot and serves no data.", () => Flag(node.Status.Loading is not null));
-        Member("raftstore_log_has_space", "0 while the disk is full and new entries are rejected.", () => Flag(node.Status.HasLogSpace));
-        Member("raftstore_disk_stuck", "1 while a log write has been pending for the maximum election timeout.", () => Flag(node.Status.IsDiskStuck));
     }
 
     private void DeclareWork()
@@ -120,7 +117,6 @@ internal sealed class ServerMetrics(
             () => Quota()?.UsedBytes);
         Member("raftstore_quota_history_bytes", "The part of the used quota that is history. Puts displace it.", () => node.View?.HistoryBytes);
         Member("raftstore_quota_limit_bytes", "The quota. When it is reached, puts are rejected.", () => Quota()?.LimitBytes);
-        Member("raftstore_quota_alarm", "1 if the store is nearly full, or read-only.", () => Quota() is { } quota ? Flag(quota.HasAlarm) : null);
     }
 
     private void DeclarePrefixQuotas()
@@ -138,9 +134,8 @@ internal sealed class ServerMetrics(
     private void DeclareServer()
     {
         Add("raftstore_build_info", "Always 1. Its label is the `version`.", "version", () => [(ServerVersion.Text, 1)]);
-        Add("raftstore_formed", "1 once the node is a member of a cluster.", () => Flag(node.IsStarted));
-        Add("raftstore_has_memory", "0 while the node is short of memory and, as leader, rejects puts.",
-            () => node.StatusOrNull is { } status ? Flag(status.HasMemory) : null);
+        Observe("raftstore_health_check_failing", "1 while a health `check` fails. Its `impact` is out-of-service, degraded or warning.",
+            () => health.Checks.Select(check => new Measurement<double>(Flag(check.Find() is not null), new("check", check.Name), new("impact", check.Impact))));
         Add("raftstore_memory_used_bytes", "Resident memory of the process.", () => Memory()?.ResidentBytes);
         Add("raftstore_memory_limit_bytes", "The memory budget, --max-memory.", () => Memory()?.LimitBytes);
         Add("raftstore_memory_part_bytes", "Estimated memory by `part`, as memory.parts in /v1/status.", "part",
@@ -181,8 +176,6 @@ internal sealed class ServerMetrics(
             () => backups is null ? null : ((backups.LastSuccess ?? DateTime.UnixEpoch) - DateTime.UnixEpoch).TotalSeconds);
         Add("raftstore_backup_interval_seconds", "The time between two full backups. Only with --backup-to.",
             () => backups is null ? null : settings.BackupIntervalMs / 1e3);
-        Add("raftstore_backup_failing", "1 while this node cannot use the backup target, or cannot archive changes. Only with --backup-to.",
-            () => backups is null ? null : Flag(backups.Error is not null));
         Add("raftstore_backup_archived_revision", "The newest revision that can be restored. Only with --backup-to.", () => backups?.ArchivedRevision);
     }
 

@@ -53,7 +53,7 @@ function Dashboard({ onLogOut }) {
     <main class=${monitor?.error && 'offline'}>
       <h1>${page.title}</h1>
       ${monitor?.error && html`<${Offline} error=${monitor.error} members=${model?.members.filter(member => member !== model.self)} />`}
-      ${model && page.readsStore && model.self?.health !== 'healthy' && html`
+      ${model && page.readsStore && model.self?.isStale !== false && html`
         <p class="notice warn" role="status">
           <b>This data may be stale.</b> It is the copy on ${monitor.self.name}, which ${model.self?.healthy ? 'is behind' : 'has no leader and cannot write'}.
         </p>`}

@@ -67,8 +67,8 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.Failed"/>
     public CancellationToken Failed => Machine.Failed;
 
-    /// <inheritdoc cref="NodeHost.Certificates"/>
-    public IEnumerable<TlsFiles> Certificates => Machine.Certificates;
+    /// <inheritdoc cref="ReplicaHost.Certificates"/>
+    public IEnumerable<TlsFiles> Certificates => host.Certificates;
 
     /// <inheritdoc cref="NodeHost.ClientCertificates"/>
     public TlsFiles? ClientCertificates => Machine.ClientCertificates;

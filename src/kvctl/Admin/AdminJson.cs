@@ -29,7 +29,8 @@ internal sealed record StatusOutput(
 internal sealed record MemberStatusOutput(
     string? Id, string? Name, string? Address, bool Reachable, string Health, string? Role, string? Zone, int? LeaderPriority, bool? ReadReplica,
     long? Term, string? Leader, long? CommitIndex, long? AppliedIndex, long? MatchIndex, long? Lag, long? Revision, long? Keys, long? Bytes,
-    string? Alarm, bool? BackupsFailing, MemoryUse? Memory, string? Version, int? RulesVersion, int? MaxRulesVersion, NodeStateHash? StateHash);
+    string? Alarm, IReadOnlyList<HealthProblem>? Problems, MemoryUse? Memory, string? Version, int? RulesVersion, int? MaxRulesVersion,
+    NodeStateHash? StateHash);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(MemberChangeOutput))]

@@ -286,7 +286,7 @@ internal static class MemberCommand
 
     private static string HealthOf(ClusterMember member) => member switch
     {
-        { Healthy: false } => "unreachable",
+        { Healthy: false } => "down",
         { HasLogSpace: false } => "disk full",
         { TooSmall: true } => "too little memory",
         { HasMemory: false } => "memory full",

@@ -43,16 +43,10 @@ internal static class StatusCommand
             PrintMemory(session, view);
         }
 
-        if (view.Rows.FirstOrDefault(row => row.Status?.Quota is { Alarm: true }) is { } full)
+        var reports = view.Rows.SelectMany(row => row.Status?.Problems ?? [], (row, problem) => (row.Name, Problem: problem));
+        foreach (IGrouping<HealthProblem, string?> names in reports.GroupBy(report => report.Problem, report => report.Name))
         {
-            session.Note(full.Status!.Quota!.ReadOnly
-                ? "the cluster is read-only. If the store is full, delete keys; then run kvctl settings set readOnly=0"
-                : $"the store is full or nearly full on {full.Name}: delete keys, or raise --max-memory of the smallest voter (and quotaBytes, if you set it)");
-        }
-
-        if (view.Rows.Where(row => row.Status?.BackupsFailing == true).Select(row => row.Name).ToArray() is [_, ..] failing)
-        {
-            session.Note($"backups are failing on {string.Join(", ", failing)}: kvctl doctor shows why");
+            session.Note($"{names.Key.Check} on {string.Join(", ", names)}: {names.Key.Message} {names.Key.Remedy}");
         }
 
         standbys.ForEach(standby => session.Note($"{standby.Description} To change that, run {standby.PromoteCommand}"));
@@ -92,11 +86,8 @@ internal static class StatusCommand
 
     private static int Diagnose(Session session, ClusterView view)
     {
-        if (view.Rows.FirstOrDefault(row => row.Status is { Phase: "quarantined" }) is { } quarantined)
+        if (view.Rows.Any(row => row.Status is { Phase: "quarantined" }))
         {
-            session.Note(
-                $"{quarantined.Name} is quarantined, because its state differs from the others': keep a copy of its data directory, report this, and run "
-                + $"kvctl member repair {quarantined.Name}");
             return ExitCode.CheckFailed;
         }
 
@@ -173,7 +164,7 @@ internal static class StatusCommand
         row.Status?.Term, row.Status?.Leader, row.Status?.CommitIndex, row.Status?.AppliedIndex ?? row.Member?.AppliedIndex,
         row.Member?.MatchIndex, row.LagBehind(commitIndex), row.Status?.Revision, row.Status?.Keys, row.Status?.Bytes,
         Alarm: row.Status?.Quota is { Alarm: true } quota ? (quota.ReadOnly ? "read-only" : "nearly-full") : null,
-        BackupsFailing: row.Status?.BackupsFailing == true ? true : null,
+        row.Status?.Problems,
         Memory: row.Status?.Memory is { } memory ? memory with { Parts = memory.Parts ?? new Dictionary<string, long>() } : null,
         row.Version, row.Status?.RulesVersion, row.MaxRulesVersion,
         StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null);

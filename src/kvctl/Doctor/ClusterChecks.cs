@@ -49,11 +49,6 @@ internal static class ClusterChecks
             yield return Finding.Error("The cluster has no leader.", $"An election takes a few seconds, so run this again. {CheckPeerNetwork}");
         }
 
-        if (view.Rows.Select(row => row.Status).Where(status => status?.CommitStalled == true).MaxBy(status => status!.CommitIndex) is { } stalled)
-        {
-            yield return Finding.Error($"The commit index stands still at {stalled.CommitIndex}: the leader's entries reach no majority.", CheckLargePackets);
-        }
-
         foreach (Finding finding in view.Rows.Select(row => Member(row, view, hasLeader)).OfType<Finding>().Concat(CutLinks(view)).Concat(Duplicates(view)))
         {
             yield return finding;
@@ -67,7 +62,7 @@ internal static class ClusterChecks
         }
 
         string[] replicas = [.. view.Rows.Where(row => row.Member?.ReadReplica == true).Select(row => row.Name!)];
-        yield return Finding.Ok($"All {view.Rows.Count} members are healthy, and {view.Leader} leads."
+        yield return Finding.Ok($"All {view.Rows.Count} members respond, and {view.Leader} leads."
             + (replicas.Length == 0 ? "" : $" Read replicas: {string.Join(", ", replicas)}."));
     }
 
@@ -129,12 +124,6 @@ internal static class ClusterChecks
 
     public static IEnumerable<Finding> Agreement(ClusterDiagnostics cluster)
     {
-        foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.Phase == "quarantined"))
-        {
-            yield return Finding.Error($"{node.Name} is quarantined, because its state differs from the others'.",
-                $"Keep a copy of its data directory, report this, and run kvctl member repair {node.Name}.", node.Name);
-        }
-
         if (cluster.View.ForeignNodes.Count > 0)
         {
             yield return Finding.Error($"{ClusterView.Describe(cluster.View.ForeignNodes)}.", "Correct the endpoints, here and in your clients.");
@@ -210,15 +199,9 @@ internal static class ClusterChecks
                 "Start every member with the same --backup-to. Replication does not protect against a mistaken delete.");
         }
 
-        foreach (NodeDiagnostics node in on.Where(node => node.Backups.Body!.LastError is { Length: > 0 }))
-        {
-            yield return Finding.Error($"The last backup of {node.Name} failed: {node.Backups.Body!.LastError!.TrimEnd('.')}.",
-                "Check that the target is reachable and has space, and that the credentials are valid. The node retries by itself.", node.Name);
-        }
-
         if (on.Length > 0)
         {
-            yield return BackupAge(on, cluster.Now);
+            yield return NewestBackup(on, cluster.Now);
         }
     }
 
@@ -227,19 +210,12 @@ internal static class ClusterChecks
             .OrderByDescending(same => same.Key).ToArray() is [var highest, _, ..]
             ? $" The highest leader priority is {highest.Key}, on {string.Join(", ", highest)}." : "";
 
-    /// <summary>Checks the age of the newest backup. An age of up to twice the backup interval is acceptable, because a backup takes time and a leader change
-    /// may interrupt it.</summary>
-    private static Finding BackupAge(NodeDiagnostics[] nodes, DateTime now)
+    private static Finding NewestBackup(NodeDiagnostics[] nodes, DateTime now)
     {
-        const string Advice = "Look for the reason in the leader's log. Meanwhile, run kvctl snapshot save.";
         BackupStatus newest = nodes.Select(node => node.Backups.Body!).MaxBy(backups => backups.LastSuccess)!;
-        if (now - newest.LastSuccess is not { } age)
-        {
-            return Finding.Warning("No backup has succeeded yet.", Advice);
-        }
-
-        string found = $"The last backup to {newest.Target} is {Time(age)} old";
-        return age.TotalMilliseconds > 2.0 * newest.IntervalMs ? Finding.Error($"{found}, which is over twice the interval.", Advice) : Finding.Ok($"{found}.");
+        return now - newest.LastSuccess is { } age
+            ? Finding.Ok($"The last backup to {newest.Target} is {Time(age)} old.")
+            : Finding.Warning("No backup has succeeded yet.", "Look for the reason in the leader's log. Meanwhile, run kvctl snapshot save.");
     }
 
     /// <summary>Finds pairs of members that cannot reach each other, although the leader can reach both. A broken link between followers does no harm until the
@@ -287,14 +263,14 @@ internal static class ClusterChecks
             { Status: null, Member: { } voter } => Finding.Error(
                 silent,
                 $"Start it, and read its log. If its data is lost, or is refused as an older copy, run kvctl member replace {name} --peer {voter.Peer}.", name),
-            { Status.Phase: "quarantined" } => null,
-            { Status.Phase: { } phase and not "running" } => Finding.Warning(
-                $"{name} is {phase}{(row.Status.Detail is { Length: > 0 } detail ? $": {detail}" : "")}.", "Wait. If this lasts, read its log.", name),
-            { Member.ReadReplica: true } and ({ Status.Leader: null or "" } or { Member.Healthy: false }) when hasLeader => Finding.Warning(
+
+            // The member's own health checks say more than the leader can.
+            { Status.Problems: [{ Impact: not HealthImpacts.Warning }, ..] } => null,
+            { Member: { ReadReplica: true, Healthy: false } } when hasLeader => Finding.Warning(
                 $"The read replica {name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
-            { Status.Leader: null or "" } or { Member.Healthy: false } when hasLeader => Finding.Error(
+            { Member.Healthy: false } when hasLeader => Finding.Error(
                 $"{name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
-            { Member: { Stalled: true, HasLogSpace: not false, HasMemory: not false }, Status.DiskStuck: not true } => Finding.Error(
+            { Member.Stalled: true } => Finding.Error(
                 $"{name} responds to the leader's heartbeats, but stores none of its entries.", CheckLargePackets, name),
             _ when hasLeader && row.LagBehind(view.CommitIndex) is > MaxLag and long lag => Finding.Warning(
                 $"{name} is {lag} entries behind.", "Watch kvctl top. If the lag does not shrink, check the member's disk and network.", name),

@@ -71,10 +71,14 @@ internal static class DebugCommand
     /// a signed URL.</summary>
     private static NodeDiagnostics Redact(NodeDiagnostics node)
     {
+        node = node with { Status = node.Status with { Problems = node.Status.Problems?.Select(WithoutBackupError).ToArray() } };
         return node.Backups.Body is not { } backups ? node
             : node with { Backups = node.Backups with { Body = backups with { Target = Hide(backups.Target), LastError = Hide(backups.LastError) } } };
 
         static string? Hide(string? text) => string.IsNullOrEmpty(text) ? text : "(redacted)";
+
+        static HealthProblem WithoutBackupError(HealthProblem problem) =>
+            problem.Check == "backups" && problem.Message.Split(':') is [var text, _, ..] ? problem with { Message = $"{text}: (redacted)." } : problem;
     }
 
     /// <summary>Removes the quota metrics, because their labels contain key prefixes.</summary>

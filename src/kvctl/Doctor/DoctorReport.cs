@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Doctor;
 internal sealed class DoctorReport(ClusterDiagnostics cluster)
 {
     /// <summary>The width of the label (severity and check name) in the text output.</summary>
-    private const int LabelWidth = 23;
+    private const int LabelWidth = 28;
 
     private static readonly (string Name, Func<ClusterDiagnostics, IEnumerable<Finding>> Run)[] Checks =
     [
@@ -23,9 +23,8 @@ internal sealed class DoctorReport(ClusterDiagnostics cluster)
         ("mirrors", ClusterChecks.Mirrors),
     ];
 
-    /// <summary>The findings of all checks; every check has at least one.</summary>
-    public IReadOnlyList<Finding> Findings { get; } =
-        [.. Checks.SelectMany(check => Shown([.. check.Run(cluster)]).Select(finding => finding with { Check = check.Name }))];
+    /// <summary>The members' failing health checks, and then the findings of doctor's own checks; each of those has at least one.</summary>
+    public IReadOnlyList<Finding> Findings { get; } = Gather(cluster);
 
     /// <summary>The highest severity of any finding, ignoring skipped checks.</summary>
     public Severity Verdict => Findings.Max(finding => finding.Severity == Severity.Skipped ? Severity.Ok : finding.Severity);
@@ -51,6 +50,25 @@ internal sealed class DoctorReport(ClusterDiagnostics cluster)
         return $"{text}\n{Count(Severity.Error)}, {Count(Severity.Warning)}\n";
 
         string Count(Severity severity) => TextFormat.Count(Findings.Count(finding => finding.Severity == severity), NameOf(severity));
+    }
+
+    private static List<Finding> Gather(ClusterDiagnostics cluster)
+    {
+        Finding[] problems = [.. NodeChecks.Health(cluster)];
+        List<Finding> findings = [.. problems.Where(problem => !Array.Exists(Checks, check => check.Name == problem.Check))];
+        if (problems.Length == 0 && cluster.Nodes.Count > 0)
+        {
+            findings.Add(Finding.Ok($"All health checks pass on {UnitFormatter.Names(cluster.Nodes)}.") with { Check = "health" });
+        }
+
+        // A health check with the name of one of ours is shown in its place, so that no "ok" contradicts it.
+        foreach ((string name, Func<ClusterDiagnostics, IEnumerable<Finding>> run) in Checks)
+        {
+            Finding[] found = [.. problems.Where(problem => problem.Check == name), .. run(cluster)];
+            findings.AddRange(Shown(found).Select(finding => finding with { Check = name }));
+        }
+
+        return findings;
     }
 
     private static string NameOf(Severity severity) => severity.ToString().ToLowerInvariant();

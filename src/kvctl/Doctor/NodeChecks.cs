@@ -26,18 +26,23 @@ internal static class NodeChecks
     /// <summary>NTP keeps clocks within milliseconds, so a clock that is off by this much is not synchronized.</summary>
     private static readonly TimeSpan MaxClockOffset = TimeSpan.FromSeconds(1);
 
-    /// <summary>Warn this long before a certificate expires. The server logs its own warning at the same threshold.</summary>
-    private static readonly TimeSpan RenewalPeriod = TimeSpan.FromDays(30);
+    /// <summary>The health checks that fail on the members, under their own names. The voters do not need a read replica, so its problems only warn.</summary>
+    public static IEnumerable<Finding> Health(ClusterDiagnostics cluster)
+    {
+        var reports = cluster.Nodes.SelectMany(node => node.Status.Problems ?? [], (node, problem) => (Node: node, Problem: problem));
+        foreach (IGrouping<HealthProblem, NodeDiagnostics> nodes in reports.GroupBy(report => report.Problem, report => report.Node))
+        {
+            HealthProblem problem = nodes.Key;
+            bool isWarning = problem.Impact == HealthImpacts.Warning || nodes.All(node => node.IsReadReplica);
+            Severity severity = isWarning ? Severity.Warning : Severity.Error;
+            string? member = nodes.Count() == 1 ? nodes.First().Name : null;
+            yield return new Finding(severity, $"{Names(nodes)}: {problem.Message}", problem.Remedy, member) { Check = problem.Check };
+        }
+    }
 
     public static IEnumerable<Finding> Sync(ClusterDiagnostics cluster)
     {
         const string Advice = "Put the data directory on an SSD, and keep other heavy writers off that disk. iostat -x 1 shows its load.";
-        foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.DiskStuck == true))
-        {
-            yield return Finding.Error($"The disk of {node.Name} is stuck: its log writes do not complete. Writes need working disks on a majority.",
-                "Look for errors in dmesg, and check that the volume is still attached. If the disk is broken, replace the member.", node.Name);
-        }
-
         NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.SyncLatency is { MaxUs: > 0 })];
         foreach (NodeDiagnostics node in nodes.Where(node => node.Status.SyncLatency!.P99Us > SlowSyncUs))
         {
@@ -93,7 +98,7 @@ internal static class NodeChecks
         // All members hold the same keys, so one finding is enough. Old revisions are not counted as used space, because they are compacted when puts need the
         // space.
         if (cluster.Nodes.Select(node => node.Status.Quota).Where(quota => quota is { LimitBytes: > 0 })
-            .MaxBy(quota => (quota!.ReadOnly, quota.Alarm, Share(quota))) is not { } fullest)
+            .MaxBy(quota => Share(quota!)) is not { } fullest)
         {
             yield break;
         }
@@ -101,8 +106,6 @@ internal static class NodeChecks
         string found = $"The store uses {Share(fullest) * 100:0} % of its quota of {Size(fullest.LimitBytes)}, without history.";
         yield return fullest switch
         {
-            { ReadOnly: true } => Finding.Error("The cluster is read-only.", "If the store is full, delete keys. Then run kvctl settings set readOnly=0."),
-            { Alarm: true } => Finding.Error($"The store is at or near its quota of {Size(fullest.LimitBytes)}, where puts are refused.", MakeSpace),
             { UsedBytes: null } => Finding.Skipped("The size of the store is hidden from you.", "Use an account with the permission metrics."),
             _ => Share(fullest) >= HighUse ? Finding.Warning(found, MakeSpace) : Finding.Ok(found),
         };
@@ -118,13 +121,6 @@ internal static class NodeChecks
         {
             string effect = small.Role == "voter" ? "The quota ignores this voter, so it may run out of memory." : "It is not promoted.";
             yield return Finding.Error($"{small.Name} has too little memory for the store. {effect}", MatchVoters, small.Name);
-        }
-
-        foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.HasMemory == false && !IsTooSmall(node)))
-        {
-            yield return node.IsReadReplica
-                ? Finding.Error($"The read replica {node.Name} is short of memory. It receives no changes, and refuses requests.", MatchVoters, node.Name)
-                : Finding.Error($"{node.Name} is short of memory. As leader, it refuses puts.", Advice, node.Name);
         }
 
         NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.Memory is { LimitBytes: > 0 }).OrderBy(node => node.Status.Memory!.LimitBytes)];
@@ -164,20 +160,7 @@ internal static class NodeChecks
 
     public static IEnumerable<Finding> Certificates(ClusterDiagnostics cluster)
     {
-        const string Renew = "Replace its files with a renewed certificate. The node reloads them without a restart.";
-        const string ChangeCa = "Renewing the node's certificate does not help. See 'Change the CA' in docs/tls.md.";
         NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.Certificates is not null)];
-        var all = nodes.SelectMany(node => node.Status.Certificates!.Select(one => one.CaNotAfter <= one.NotAfter
-                ? (node.Name, What: $"The CA of {node.Name} for {one.For}", Advice: ChangeCa, Left: LeftUntil(one.CaNotAfter.Value))
-                : (node.Name, What: $"The certificate of {node.Name} for {one.For}", Advice: Renew, Left: LeftUntil(one.NotAfter))))
-            .OrderBy(one => one.Left).ToArray();
-        foreach ((string name, string what, string advice, TimeSpan left) in all.Where(one => one.Left < RenewalPeriod))
-        {
-            yield return left > TimeSpan.Zero
-                ? Finding.Warning($"{what} expires in {Time(left)}.", advice, name)
-                : Finding.Error($"{what} expired {Time(left)} ago.", advice, name);
-        }
-
         foreach (NodeDiagnostics node in nodes)
         {
             ClusterMember? member = cluster.View.Rows.FirstOrDefault(row => row.Status == node.Status)?.Member;
@@ -194,22 +177,14 @@ internal static class NodeChecks
 
         if (nodes.Length > 0)
         {
-            yield return Finding.Ok(all.Length == 0 ? "No member uses TLS." : $"The first certificate expires in {Time(all[0].Left)}.");
+            DateTime? first = nodes.SelectMany(node => node.Status.Certificates!).SelectMany(one => new[] { one.NotAfter, one.CaNotAfter }).Min();
+            yield return Finding.Ok(
+                first is null ? "No member uses TLS." : $"The first certificate expires in {Time(first.Value.ToUniversalTime() - cluster.Now)}.");
         }
-
-        TimeSpan LeftUntil(DateTime time) => time.ToUniversalTime() - cluster.Now;
     }
 
     private static IEnumerable<Finding> NodeLimits(NodeDiagnostics node)
     {
-        if (node.Status.HasLogSpace == false)
-        {
-            string needs = node.Status.Disk is { } disk ? $": it has {Size(disk.FreeBytes)} free, and needs {Size(disk.NeededBytes)}" : "";
-            yield return Finding.Error($"The disk of {node.Name} is full{needs}.",
-                $"Enlarge the disk{(node.IsReadReplica ? "" : ", or delete keys and run kvctl compact")}. Never remove files from the data directory.",
-                node.Name);
-        }
-
         if (node.Status.Queued is [{ Waiting: >= ManyQueued } greediest, ..])
         {
             yield return Finding.Warning(

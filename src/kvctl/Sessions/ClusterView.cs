@@ -233,19 +233,18 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
     /// <summary>The client address, without the scheme.</summary>
     public string? Address => Endpoint?.Authority;
 
-    /// <summary>The member's health, in a word or two.</summary>
+    /// <summary>The member's health, in a word or two: its gravest failing check, or else what only others can see.</summary>
     public string Health => (Status, Member) switch
     {
+        (null, { Healthy: false }) => "down",
         (null, _) => "unreachable",
         ({ Phase: { } phase and not "running" }, _) => phase,
-        ({ DiskStuck: true }, _) => "disk stuck",
-        ({ Leader: null or "" }, _) => "no leader",
-        ({ HasLogSpace: false }, _) => "disk full",
-        (_, { TooSmall: true }) => "too little memory",
-        ({ HasMemory: false }, _) => "memory full",
         (_, { Healthy: false }) when IsFromLeader => "cut off from leader",
-        ({ CommitStalled: true }, _) or (_, { Stalled: true }) => "stalled",
         (_, { Snapshot: { } snapshot }) => Describe(snapshot),
+        ({ Problems: [{ Impact: not HealthImpacts.Warning } problem, ..] }, _) => $"failing: {problem.Check}",
+        (_, { TooSmall: true }) => "too little memory",
+        (_, { Stalled: true }) => "stalled",
+        ({ Problems: [var problem, ..] }, _) => $"warning: {problem.Check}",
         _ => "healthy",
     };
 

@@ -422,7 +422,7 @@ public sealed class S3BackupTests : IDisposable
             {
                 last = await PutAsync(client, "during/", count: 5);
                 (_, string metrics) = await node.Http.SendJsonAsync(HttpMethod.Get, "/metrics", null);
-                return metrics.Contains("\nraftstore_backup_failing 1");
+                return metrics.Contains("{check=\"backups\",impact=\"warning\"} 1");
             });
         }
 

@@ -169,7 +169,7 @@ public sealed class ChartTests : IAsyncDisposable
         // A member that would stay is down.
         _kubernetes.Kubelet.Crash("raftstore-1");
         await Eventually.HoldsAsync(
-            "the leader notices", async () => (await TryKvctlAsync(0, "member", "list")).Output.Contains("unreachable"));
+            "the leader notices", async () => (await TryKvctlAsync(0, "member", "list")).Output.Contains(" down"));
         Assert.NotEqual(0, (await _kubernetes.TryRunAsync(HelmCommand("replicas=3"))).Code);
         Assert.Contains("Check raftstore-1 with kvctl status", _kubernetes.Kubelet.Logs);
         Assert.Equal("5", await GetAsync("statefulset/raftstore", "{.spec.replicas}"));

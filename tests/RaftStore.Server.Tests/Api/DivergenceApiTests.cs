@@ -28,7 +28,7 @@ public sealed class DivergenceApiTests
             await ProblemAssert.IsAsync(ProblemType.Diverged, await wrong.Client.GetAsync("/v1/snapshot"));
             await ProblemAssert.IsAsync(ProblemType.Diverged, await wrong.Client.GetAsync("/v1/cluster/settings"));
             Assert.Contains("state", await ProblemAssert.IsAsync(ProblemType.NotReady, await wrong.Client.GetAsync("/readyz")));
-            Assert.Contains("raftstore_quarantined 1\n", await wrong.Client.GetStringAsync("/metrics"));
+            Assert.Contains("{check=\"data_corruption\",impact=\"out-of-service\"} 1\n", await wrong.Client.GetStringAsync("/metrics"));
             Assert.Equal("ok\n", await wrong.Client.GetStringAsync("/livez"));
             foreach (TestServer right in (TestServer[])[all[0], all[2]])
             {
@@ -46,7 +46,7 @@ public sealed class DivergenceApiTests
             Assert.Equal("2", await wrong.Client.GetStringAsync("/v1/kv/a"));
             JsonObject status = await StatusAsync(wrong);
             Assert.Equal(("running", null, null), ((string?)status["phase"], status["divergence"], status["repair"]));
-            Assert.Contains("raftstore_quarantined 0\n", await wrong.Client.GetStringAsync("/metrics"));
+            Assert.Contains("{check=\"data_corruption\",impact=\"out-of-service\"} 0\n", await wrong.Client.GetStringAsync("/metrics"));
             await ProblemAssert.IsAsync(ProblemType.NotQuarantined, await all[0].Client.PostAsync("/v1/cluster/members/n2/repair", null));
         }
         finally

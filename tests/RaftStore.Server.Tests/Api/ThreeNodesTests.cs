@@ -54,7 +54,7 @@ public sealed class ThreeNodesTests
             "[+]running ok\n[+]data_corruption ok\n[-]serializable_read failed: ", await ready.Content.ReadAsStringAsync());
         await ProblemAssert.IsAsync(ProblemType.NotReady, await server.Client.GetAsync("/readyz"));
         Assert.Equal("ok\n", await server.Client.GetStringAsync("/livez"));
-        Assert.Contains("raftstore_formed 0\n", await server.Client.GetStringAsync("/metrics"));
+        Assert.Contains("{check=\"serializable_read\",impact=\"out-of-service\"} 1\n", await server.Client.GetStringAsync("/metrics"));
     }
 
     // A slow machine may send any renewal through the log, and may leave any query without a response. So each must succeed only once.

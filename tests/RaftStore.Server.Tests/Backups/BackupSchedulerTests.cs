@@ -80,8 +80,6 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await Eventually.HoldsAsync("the folder is replaced", () => TryBlock(changes));
         await PutAsync(node);
         await StatusAsync(node, "the failure is reported", status => status.LastError?.Contains(Target) == true);
-        Assert.Contains("\nraftstore_backup_failing 1\n", await _client.GetStringAsync(new Uri(node.ClientUrls[0], "/metrics")));
-        Assert.True((await _client.GetFromJsonAsync(new Uri(node.ClientUrls[0], "/v1/status"), ApiJson.Default.NodeStatus))!.BackupsFailing);
         long last = await PutAndCompactAsync(node);
         await ArchivedAsync(node, last);
         File.Delete(changes);

@@ -28,10 +28,6 @@ public sealed class SlowDiskTests
         long durable = await TestCluster.StatusNumberAsync(follower, "durableIndex");
         Assert.True(await TestCluster.StatusNumberAsync(follower, "appliedIndex") >= durable + 50, $"its disk did not hang: {cluster.Logs}");
 
-        // The member responds and its completed syncs were fast, so only the pending write shows the fault.
-        await cluster.HoldsAsync("doctor reports the disk", async () => await InProcessKvctl.RunAsync("doctor", "--endpoints", follower.ClientAddress)
-            is (6, var printed) && printed.Contains($"The disk of {follower.Name} is stuck"));
-
         // If it is killed now, it starts with less than readers had already seen, and gets the rest again.
         follower.Kill();
         follower.Start();

@@ -60,7 +60,7 @@ public sealed class EtcdMaintenanceTests
         Assert.False(await HasAlarmAsync(etcd, AlarmAction.Get));
 
         long revision = await etcd.PutAsync("k", new string('v', 95_000));
-        Assert.True(await server.HasMetricAsync("raftstore_quota_alarm 1"));
+        Assert.True(await server.HasMetricAsync("raftstore_health_check_failing{check=\"quota\",impact=\"degraded\"} 1"));
         Assert.Equal(HttpStatusCode.OK, (await server.Client.GetAsync("/health")).StatusCode);
 
         // etcdctl 3.5 calls a member with any alarm unhealthy.

@@ -70,13 +70,14 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
-    public async Task Start_AddressOfAnotherMachine_Exits2AndLeavesNoData()
+    public async Task Start_AddressOfAnotherMachine_WaitsUntilItIsStoppedAndLeavesNoData()
     {
-        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://192.0.2.1:7400", "--insecure", "--peer-listen",
-            "127.0.0.1:0");
+        using ServerProcess node = ServerProcess.Start(["--data", Data, "--listen", "http://192.0.2.1:7400", "--insecure", "--peer-listen", "127.0.0.1:0"]);
 
-        Assert.Equal(2, exitCode);
-        Assert.Contains("--listen http://192.0.2.1:7400", Assert.Single(errors.TrimEnd().Split('\n')));
+        await node.PrintsAsync("Waiting for the address 192.0.2.1 (--listen)");
+        node.Terminate();
+
+        Assert.Equal(0, await node.ExitCodeAsync());
         Assert.False(Directory.Exists(Data));
     }
 

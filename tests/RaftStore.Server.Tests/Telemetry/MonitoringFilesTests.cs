@@ -1,4 +1,6 @@
 using System.Text.RegularExpressions;
+using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Health;
 
 namespace RaftStore.Server.Tests.Telemetry;
 
@@ -25,6 +27,16 @@ public sealed class MonitoringFilesTests
 
         Assert.NotEmpty(used);
         Assert.Empty(used.Except(Find("docs/reference/metrics.md", @"\n\| `(\w+)`")));
+    }
+
+    [Fact]
+    public async Task HealthChecks_Each_IsDocumentedWithItsImpact()
+    {
+        await using TestServer server = TestServer.Start();
+
+        Assert.Equal(
+            server.Service<HealthService>().Checks.Select(check => $"`{check.Name}` | {check.Impact.Replace('-', ' ')}"),
+            Find("docs/health.md", @"\n\| (`\w+` \| [\w ]+) \|"));
     }
 
     private static string[] Find(string path, string pattern) => [.. Regex.Matches(Repository.Read(path), pattern).Select(match => match.Groups[1].Value)];

@@ -13,6 +13,7 @@ using RaftStore.Server.Hosting;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
+using RaftStore.Services.Health;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Members;
 using RaftStore.Services.Status;
@@ -47,7 +48,8 @@ internal sealed class SimulatedServers(SimulatedWorld world)
             .AddSingleton(host.Time).AddSingleton(host.Budget).AddSingleton(host.Permissions).AddSingleton(host.Passwords).AddSingleton(host.Authenticator)
             .AddSingleton(host.Limits).AddSingleton(host.Fairness).AddSingleton(host.Traffic).AddSingleton(host.Store).AddSingleton(host.History)
             .AddSingleton(host.Watches).AddSingleton(host.Leases).AddSingleton(host.Locks).AddSingleton(host.Accounts)
-            .AddSingleton<NodeService>().AddSingleton<MemberService>().AddSingleton<BackupService>().AddSingleton<KeyTreeService>()
+            .AddSingleton<NodeService>().AddSingleton<HealthService>()
+            .AddSingleton<MemberService>().AddSingleton<BackupService>().AddSingleton<KeyTreeService>()
             .AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>()
             .AddSingleton<InternalErrorReporter>().AddSingleton<RequestTelemetry>()
             .AddSingleton(_ => new Meter(RequestTelemetry.SourceName)).AddSingleton<ILoggerFactory>(new TraceLogger(world, host.Machine.Name))

@@ -6,18 +6,17 @@ using RaftStore.Node.Membership;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Backup;
 using RaftStore.Services.Fairness;
+using RaftStore.Services.Health;
 using RaftStore.Services.Memory;
 using NodeStatus = RaftStore.Node.NodeStatus;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
-/// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ClusterEndpoints(
     NodeService host, ServerSettings settings, CommonHeaders common, MemoryUsageService memoryUse, ClientConnections connections,
-    FairQueuing fairness, BackupScheduler? backups = null)
+    FairQueuing fairness, HealthService health)
 {
     /// <summary>The maximum number of clients listed in the <c>queued</c> field of the status response.</summary>
     private const int MaxQueuedClients = 5;
@@ -62,8 +61,9 @@ internal sealed class ClusterEndpoints(
         long at = Parameters.At.Of(request.Target) ?? -1;
         if (host.StatusOrNull is not { } status)
         {
+            string phase = host.WaitsFor is null ? "starting" : "forming";
             return common.WriteJson(context.Response, new StartupStatus(
-                settings.Name, host.WaitsFor is null ? "starting" : "forming", host.PhaseDetail, Environment.TickCount64 - _startedMs, ServerVersion.Text));
+                settings.Name, phase, host.PhaseDetail, Environment.TickCount64 - _startedMs, ServerVersion.Text, health.FindProblems(showsDetails: false)));
         }
 
         KvView? view = host.View;
@@ -165,10 +165,8 @@ internal sealed class ClusterEndpoints(
             DuplicatePeers = host.DuplicatePeers is { Count: > 0 } all
                 ? [.. all.Select(one => new DuplicatePeer(one.Name, one.Address, one.RefusedAddress))] : null,
             OlderCopyPeers = host.OlderCopyPeers.Select(member => member.Name).ToArray() is { Length: > 0 } refused ? refused : null,
-            BackupsFailing = backups?.Error is null ? null : true,
+            Problems = health.FindProblems(showsDetails: showsTotals) is { Count: > 0 } problems ? problems : null,
             Queued = showsTotals && QueuedClients() is { Length: > 0 } queued ? queued : null,
-            DiskStuck = status.IsDiskStuck ? true : null,
-            CommitStalled = status.IsCommitStalled ? true : null,
             SyncLatency = new(status.SyncLatency.P50Microseconds, status.SyncLatency.P99Microseconds, status.SyncLatency.MaxMicroseconds),
             Loading = status.Loading is { } loading ? new(loading.LastIncluded.Index, loading.LoadedBytes, loading.LengthBytes) : null,
             Divergence = status.Divergence is { } found ? new(found.Index, found.OwnHash, found.OtherHash, found.HasMajority) : null,

@@ -1,9 +1,8 @@
 // Derives what the pages show from what the Monitor has collected.
-import { count, duration, size, time } from './format.js';
+import { count, duration } from './format.js';
 
 /** Readable on both backgrounds. None is red or amber, because those colours mean trouble. */
 const COLORS = ['#6672f0', '#12a5a0', '#c45fd0', '#3d9be9', '#7da32c', '#a8815c', '#7d8aa3'];
-const CERTIFICATE_NOTICE_MS = 14 * 86_400_000;
 
 export const colorOf = id => COLORS[(id - 1) % COLORS.length];
 
@@ -36,11 +35,25 @@ function describeMember(member, { cluster, earlierCommitIndex }, hasLeader) {
   // Under load, a member always lacks the newest few entries. It lags only if it lacks entries that were committed a second ago.
   const position = member.lastContactMs == null ? status?.appliedIndex : Math.min(member.matchIndex, member.appliedIndex);
   const isBehind = hasLeader && position < earlierCommitIndex;
-  const lag = !hasLeader || position == null ? null : isBehind || !healthy ? Math.max(0, cluster.commitIndex - position) : member.lag;
-  const [health, tone] = status?.phase && status.phase !== 'running' ? [status.phase, status.phase === 'quarantined' ? 'bad' : 'warn']
-    : healthy ? (isBehind ? ['lagging', 'warn'] : ['healthy', 'good'])
-    : isHidden && !hasLeader ? ['unknown', 'warn'] : !status ? ['unreachable', 'bad'] : hasLeader ? ['cut off', 'bad'] : ['no leader', 'warn'];
-  return { ...member, isVoter, isHidden, role, lag, isBehind, health, tone };
+  const described = { ...member, isVoter, isHidden, role, isBehind };
+  const [health, tone] = healthOf(described, hasLeader);
+
+  // A member that is down does not catch up, so its lag would mislead.
+  const lag = !hasLeader || position == null || health === 'down' ? null : isBehind || !healthy ? Math.max(0, cluster.commitIndex - position) : member.lag;
+  return { ...described, lag, health, tone, isStale: !healthy || isBehind || (status != null && status.phase !== 'running') };
+}
+
+const toneOf = problem => problem.impact === 'warning' ? 'warn' : 'bad';
+
+/** A word or two, and their tone: what only others can see, or else the member's gravest failing check. */
+function healthOf({ status, healthy, isBehind, isHidden }, hasLeader) {
+  if (status?.phase && status.phase !== 'running') return [status.phase, status.phase === 'quarantined' ? 'bad' : 'warn'];
+  if (!healthy && isHidden && !hasLeader) return ['unknown', 'warn'];
+  if (!healthy && !status) return ['down', 'bad'];
+  if (!healthy) return hasLeader ? ['cut off', 'bad'] : ['no leader', 'warn'];
+  if (isBehind) return ['lagging', 'warn'];
+  const problem = status?.problems?.[0];
+  return problem ? [problem.check, toneOf(problem)] : ['healthy', 'good'];
 }
 
 function linkState(a, b, leader) {
@@ -67,38 +80,37 @@ function mergeEvents(members) {
   return [...merged.values()].reverse();
 }
 
-function findAlarms(members, leader, links, { self, backups }) {
+function findAlarms(members, leader, links, { self }) {
   const alarms = [];
   const raise = (condition, tone, title, advice) => condition && alarms.push({ tone, title, advice });
   const voters = members.filter(member => member.isVoter);
   const title = voters.some(member => member.isHidden) ? `${self.name} has no leader` : 'No leader';
   raise(!leader, 'bad', title, `Writes fail until ${Math.floor(voters.length / 2) + 1} of the ${voters.length} voters can reach each other.`);
-  raise(self.quota?.readOnly, 'bad', 'The store is read-only', 'The setting readOnly refuses every put.');
-  raise(self.quota?.alarm && !self.quota.readOnly, 'bad', 'The store is nearly full', `Delete keys, or raise the quota of ${size(self.quota?.limitBytes)}.`);
-  for (const { name, status, health, lag, lastContactMs, hasLogSpace, hasMemory, error, readReplica } of members) {
+  for (const { name, health, lag, lastContactMs, error, readReplica } of members) {
     const silence = lastContactMs == null ? 'The leader has never heard from it.' : `The leader last heard from it ${duration(lastContactMs)} ago.`;
-    raise(health === 'unreachable' && (leader || error), readReplica ? 'warn' : 'bad', `${name} is unreachable`,
+    raise(health === 'down' && (leader || error), readReplica ? 'warn' : 'bad', `${name} is down`,
       leader ? `${silence} Check its process and the network.` : error?.message);
     raise(health === 'cut off', readReplica ? 'warn' : 'bad', `${name} is cut off`, `${silence} Its process runs, so check the network.`);
     raise(health === 'lagging', 'warn', `${name} lags by ${count(lag, 'entry', 'entries')}`, 'Check its disk and its network.');
-    raise(health === 'quarantined', 'bad', `${name} is quarantined`, `Its state differs from the others'. Run: kvctl member repair ${name}`);
-    raise((status?.hasLogSpace ?? hasLogSpace) === false, 'bad', `The disk of ${name} is full`, 'Free some space, or enlarge the disk.');
-    raise(status?.diskStuck, 'bad', `The disk of ${name} is stuck`, 'Its log writes do not complete. Check its disk.');
-    raise((status?.hasMemory ?? hasMemory) === false, 'bad', `${name} is short of memory`, 'Delete keys, or raise its --max-memory.');
-    for (const certificate of status?.certificates ?? []) {
-      raise(Date.parse(certificate.notAfter) - Date.now() < CERTIFICATE_NOTICE_MS, 'warn', `The certificate of ${name} for ${certificate.for} expires`,
-        `Renew it before ${time(certificate.notAfter)}.`);
-      raise(Date.parse(certificate.caNotAfter) - Date.now() < CERTIFICATE_NOTICE_MS, 'warn', `The CA of ${name} for ${certificate.for} expires`,
-        `Change the CA before ${time(certificate.caNotAfter ?? certificate.notAfter)}.`);
-    }
+  }
+  for (const { problem, names } of groupProblems(members)) {
+    alarms.push({ tone: toneOf(problem), title: `${problem.check} on ${names.join(', ')}`, advice: `${problem.message} ${problem.remedy}` });
   }
   for (const { a, b, state } of links) {
     raise(state === 'cut' && a.healthy && b.healthy, 'warn', `The link between ${a.name} and ${b.name} is cut`, 'Neither of them could lead the other.');
   }
-
-  const { target, lastError, lastSuccess, intervalMs } = backups.data ?? {};
-  raise(target && lastError, 'bad', 'Backups fail', `On ${self.name}: ${lastError}.`);
-  raise(target && !lastError && Date.now() - Date.parse(lastSuccess) > 2 * intervalMs, 'warn', 'A backup is overdue',
-    `The last one is from ${time(lastSuccess)}.`);
   return alarms;
+}
+
+/** The health checks that fail, each with the members that report it in the same words. */
+function groupProblems(members) {
+  const groups = new Map();
+  for (const { name, status } of members) {
+    for (const problem of status?.problems ?? []) {
+      const id = JSON.stringify(problem);
+      if (!groups.has(id)) groups.set(id, { problem, names: [] });
+      groups.get(id).names.push(name);
+    }
+  }
+  return groups.values();
 }

@@ -41,9 +41,16 @@ function Quorum({ members, leader }) {
 }
 
 function Replication({ members, leader }) {
-  const behind = members.filter(member => member.isBehind || !member.healthy).sort((a, b) => (b.lag ?? Infinity) - (a.lag ?? Infinity));
+  const silent = members.filter(member => !member.healthy);
+  const behind = members.filter(member => member.isBehind).sort((a, b) => b.lag - a.lag);
   const [worst] = behind;
   if (!leader) return html`<${Tile} label="Replication" value="Stopped" tone="bad">Only a leader replicates<//>`;
+  if (silent.length > 0) {
+    return html`
+      <${Tile} label="Replication" value="${silent[0].name} is ${silent[0].health}" tone="warn">
+        The leader does not reach ${silent.map(member => member.name).join(', ')}
+      <//>`;
+  }
   if (!worst) return html`<${Tile} label="Replication" value="In sync">No member is a second behind<//>`;
   return html`
     <${Tile} label="Replication" value="${behind.map(member => member.name).join(', ')} ${behind.length > 1 ? 'lag' : 'lags'}" tone="warn">

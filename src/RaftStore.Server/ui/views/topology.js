@@ -61,7 +61,7 @@ const Link = ({ a, b, state, from, to }) => html`
 const shorten = (text, length) => text.length > length ? `${text.slice(0, length - 7)}…${text.slice(-6)}` : text;
 
 function Node({ member: { id, name, role, zone, health, tone, lag }, place, isSelected, onToggle }) {
-  const state = health === 'healthy' || !lag ? health : `${count(lag, 'entry', 'entries')} behind`;
+  const state = health === 'lagging' && lag ? `${count(lag, 'entry', 'entries')} behind` : health;
   const onKeyDown = event => {
     if (event.key !== ' ' && event.key !== 'Enter') return;
     event.preventDefault();

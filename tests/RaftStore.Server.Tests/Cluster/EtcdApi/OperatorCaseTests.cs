@@ -51,15 +51,18 @@ public sealed class OperatorCaseTests
         TestNode node = cluster.Nodes[0];
         using Socket manager = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
         manager.Bind(new UnixDomainSocketEndPoint(Path.Combine(cluster.Directory, "notify")));
-        byte[] state = new byte[100];
+        byte[] state = new byte[1000];
 
         node.Start(["env", $"NOTIFY_SOCKET={manager.LocalEndPoint}"]);
 
-        Assert.Equal("READY=1", Encoding.ASCII.GetString(state, 0, await manager.ReceiveAsync(state).WaitAsync(Eventually.Deadline)));
+        await ReceivesAsync("READY=1");
         node.Process.Signal(Signals.Hangup);
         await cluster.PutAsync(node, "k", "v");
         Assert.Equal(0, await node.StopAsync());
-        Assert.Equal("STOPPING=1", Encoding.ASCII.GetString(state, 0, await manager.ReceiveAsync(state).WaitAsync(Eventually.Deadline)));
+        await ReceivesAsync("STOPPING=1");
+
+        Task ReceivesAsync(string expected) => cluster.HoldsAsync(
+            expected, async () => Encoding.ASCII.GetString(state, 0, await manager.ReceiveAsync(state).WaitAsync(Eventually.Deadline)) == expected);
     }
 
     // As --listen-metrics-urls in the pod that kubeadm 1.34.3 writes for etcd.

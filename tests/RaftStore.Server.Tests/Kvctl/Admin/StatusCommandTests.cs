@@ -137,17 +137,21 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
-    public async Task Status_BackupsFailing_NamesTheMember()
+    public async Task Status_HealthCheckFails_NamesTheMemberAndTheRemedy()
     {
         using ScriptedServer one = new(request => request.Target == "/v1/status"
-            ? Reply.Json(200, """{"id":"1","name":"n1","role":"leader","term":4,"leader":"n1","backupsFailing":true}""")
+            ? Reply.Json(200, """
+                {"id":"1","name":"n1","role":"leader","term":4,"leader":"n1",
+                 "problems":[{"check":"backups","impact":"warning","message":"Backups fail.","remedy":"Mend them."}]}
+                """)
             : Reply.Problem(503, "no-leader", null));
 
         Shell.Ran text = await Shell.RunAsync(one, "status");
         Shell.Ran json = await Shell.RunAsync(one, "status", "-o", "json");
 
-        Assert.Equal((0, "kvctl: backups are failing on n1: kvctl doctor shows why"), (text.Code, text.Error.TrimEnd()));
-        Assert.True(JsonElement.Parse(json.Text).GetProperty("members")[0].GetProperty("backupsFailing").GetBoolean());
+        Assert.Equal((0, "kvctl: backups on n1: Backups fail. Mend them."), (text.Code, text.Error.TrimEnd()));
+        Assert.Contains("warning: backups", text.Text);
+        Assert.Equal("backups", JsonElement.Parse(json.Text).GetProperty("members")[0].GetProperty("problems")[0].Text("check"));
     }
 
     [Fact]
@@ -161,7 +165,7 @@ public sealed class StatusCommandTests
         Assert.All(lines, line => Assert.InRange(line.Length, 1, 80));
         Assert.Equal(["member", "address", "role", "lag", "revision", "keys", "health"], Words(lines[1]).Where(word => word is not ("term" or "commit")));
         Assert.EndsWith("healthy", lines[3]);
-        Assert.EndsWith("unreachable", lines[4]);
+        Assert.EndsWith("down", lines[4]);
     }
 
     [Fact]
@@ -225,7 +229,7 @@ public sealed class StatusCommandTests
         Shell.Ran ran = await Shell.RunAsync(one, "member", "list");
 
         Assert.Contains("unknown", ran.Text);
-        Assert.DoesNotContain("unreachable", ran.Text);
+        Assert.DoesNotContain("down", ran.Text);
         Assert.Contains("no leader responds", ran.Error);
     }
 
@@ -245,7 +249,7 @@ public sealed class StatusCommandTests
         Shell.Ran json = await Shell.RunAsync([one.Endpoint, replacement.Endpoint], "status", "-o", "json");
         Shell.Ran table = await Shell.RunAsync(one, "status");
 
-        Assert.Equal([("1", "healthy"), ("2", "unreachable"), ("4", "healthy")],
+        Assert.Equal([("1", "healthy"), ("2", "down"), ("4", "healthy")],
             JsonElement.Parse(json.Text).Items("members")
                 .Select(member => (member.Text("id"), member.Text("health"))));
         Assert.All(["n2 (id 2)", "n2 (id 4)"], name => Assert.Contains(name, table.Text));

@@ -20,12 +20,13 @@ public sealed class DebugCommandTests : IDisposable
         _cluster.Quota = _cluster.Quota with { MaxKeys = 1, Prefix = "PLANTED" };
         _cluster.Checkpoints = FakeCluster.CheckpointOf("PLANTED", "Following", more: ",\"foreignWrite\":\"PLANTED\"");
         _cluster.Backups = _ => FakeCluster.BackupsOf(TimeSpan.Zero, ",\"lastError\":\"PUT /b?X-Amz-Signature=PLANTED\"", "s3://id:PLANTED@bucket");
+        _cluster.Second = status => status with { Problems = [new("backups", "warning", "Backups fail: cannot list s3://id:PLANTED@bucket.", "Mend it.")] };
 
         Shell.Ran ran = await _cluster.RunAsync("debug", "bundle", _path);
 
         Dictionary<string, string> files = Tarball.ReadTexts(_path);
         Assert.Equal(0, ran.Code);
-        Assert.Contains("The last backup of n1 failed: (redacted)", files["raftstore-debug/doctor.txt"]);
+        Assert.Contains("n2: Backups fail: (redacted)", files["raftstore-debug/doctor.txt"]);
         Assert.Contains("\"name\":\"n2\"", files["raftstore-debug/members/2-n2/status.json"]);
         Assert.All(files, file => Assert.DoesNotContain("PLANTED", file.Value));
     }

@@ -14,10 +14,12 @@ public sealed class DoctorCommandTests : IDisposable
     private static readonly Dictionary<string, Action<FakeCluster>> Problems = new()
     {
         ["warning members: n3 does not respond"] = cluster => cluster.Stop(3),
-        ["warning members: n2 is loading"] = Second(status => status with { Phase = "loading" }),
-        ["error members: n2 is running, but has no contact"] = Second(status => status with { Leader = null }),
+        ["error members: n2 is running, but has no contact"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Healthy = false } : one,
+        ["error files: n2: It fails."] = Second(Failing("files", HealthImpacts.OutOfService)),
+        ["error quota: n1, n2, n3: It fails."] = cluster => cluster.Every = Failing("quota", HealthImpacts.Degraded),
+        ["warning certificates: n2: It fails."] = Second(Failing("certificates", HealthImpacts.Warning)),
+        ["warning memory: n2: It fails."] = SecondAsReplica(Failing("memory", HealthImpacts.Degraded)),
         ["warning members: n2 is 49999 entries behind"] = Second(status => status with { AppliedIndex = 1 }),
-        ["error members: The commit index stands still"] = cluster => cluster.Every = status => status with { CommitStalled = true },
         ["error members: n2 responds to the leader's heartbeats"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Stalled = true } : one,
         ["warning members: The link between n2 and n3 is cut"] = Second(status => status with { DisconnectedPeers = ["n3"] }),
         ["error members: Two processes ran as n3: at a:1, and at b:1"] = Second(status => status with { DuplicatePeers = [new("n3", "a:1", "b:1")] }),
@@ -36,41 +38,28 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning zones: The cluster has not recorded the --zone"] = Second(status => status with { Zone = "b" }),
         ["warning zones: Not a."] = Zones("Not a.", new ZoneStatus("a", 3, SurvivesLoss: false)),
         ["warning zones: Not now."] = Zones("Not now.", new ZoneStatus("a", 1, SurvivesLoss: true, SurvivesLossNow: false)),
-        ["error agreement: n2 is quarantined"] = Second(status => status with { Phase = "quarantined" }),
         ["error agreement: The states differ at applied index 50000: n1, n3 against n2"] = Second(status => status with { StateHash = new(50_000, "bb") }),
         ["warning agreement: The heartbeat intervals and election timeouts differ"] = Second(status => status with { Timeouts = new(500, 5000) }),
         ["warning versions: The members run different versions"] = Second(status => status with { Version = "1.1.0" }),
         ["warning versions: The upgrade is not finalized"] = cluster => cluster.Every = status => status with { MaxRulesVersion = 5 },
         ["warning sync: n2 needs 40 ms"] = Second(status => status with { SyncLatency = new(1, 40_000, 40_000) }),
         ["error sync: n2 needs 600 ms"] = Second(status => status with { SyncLatency = new(1, 600_000, 600_000) }),
-        ["error sync: The disk of n2 is stuck"] = Second(status => status with { DiskStuck = true }),
         ["warning clock: The clock of n2 is 3 hours behind"] = Second(status => status with { Time = DateTime.UtcNow.AddHours(-3.5) }),
         ["warning clock: The clock of this machine is 3 hours behind"] = cluster => cluster.Every = one => one with { Time = DateTime.UtcNow.AddHours(3.5) },
-        ["error limits: The disk of n2 is full"] = Second(status => status with { HasLogSpace = false }),
         ["warning limits: n2 has 900 client connections"] = Second(status => status with { Connections = new(900, 1000, "max-memory") }),
         ["warning limits: n2 is overloaded: 90 requests of account ci"] = Second(status => status with { Queued = [new("account ci", "writes", 90)] }),
         ["warning limits: n2 may open too few files"] = Second(status => status with { Connections = new(1, 800, "open-files") }),
         ["warning limits: The store uses 85 %"] = Second(status => status with { Quota = new(900, 50, 1000) }),
         ["warning limits: Prefixes at or near their quota: tenant/ (90 %)."] = cluster => cluster.Quota = cluster.Quota with { MaxKeys = 10 },
-        ["error limits: The store is at or near its quota"] = Second(status => status with { Quota = new(950, 0, 1000, Alarm: true) }),
-        ["error limits: The cluster is read-only"] = Second(status => status with { Quota = new(1, 0, 1000, Alarm: true, ReadOnly: true) }),
         ["skipped limits: The size of the store is hidden"] = cluster => cluster.Every = status => status with { Quota = new(LimitBytes: 1000) },
-        ["error memory: n2 is short of memory"] = Second(status => status with { HasMemory = false }),
         ["error memory: n2 has too little memory"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { TooSmall = true } : one,
-        ["error memory: The read replica n2 is short of memory"] = SecondAsReplica(status => status with { HasMemory = false }),
         ["warning memory: The read replica n2 has memory for"] = SecondAsReplica(status => status with { Memory = new(1, 256 << 20, MaxQuotaBytes: 500) }),
         ["warning memory: n2 uses 1000 MiB"] = Second(status => status with { Memory = new(1000 << 20, 1 << 30) }),
         ["warning memory: n2 has a memory budget of 256 MiB"] = Second(status => status with { Memory = new(1, 256 << 20) }),
-        ["warning certificates: The certificate of n2 for nodes expires in 5 days"] = Certificate(days: 5.5),
-        ["error certificates: The certificate of n2 for nodes expired 5 days ago"] = Certificate(days: -5.5),
-        ["warning certificates: The CA of n2 for nodes expires in 5 days"] = Certificate(days: 300, caDays: 5.5),
-        ["error certificates: The CA of n2 for nodes expired 5 days ago"] = Certificate(days: 300, caDays: -5.5),
         ["warning certificates: n2 serves nodes at db:7500 without"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Peer = "db:7500" } : one,
         ["warning backups: Automatic backups are off."] = cluster => cluster.Backups = _ => Reply.Json(200, "{}"),
         ["warning backups: Automatic backups are off on n2"] = SecondBackups(Reply.Json(200, "{}")),
         ["warning backups: No backup has succeeded"] = cluster => cluster.Backups = _ => Reply.Json(200, """{"target":"/b","intervalMs":1000}"""),
-        ["error backups: The last backup of n2 failed: no space"] = SecondBackups(FakeCluster.BackupsOf(TimeSpan.Zero, ",\"lastError\":\"no space\"")),
-        ["error backups: The last backup to s3://bucket/prod is 5 hours old"] = cluster => cluster.Backups = _ => FakeCluster.BackupsOf(new(5, 30, 0)),
         ["skipped backups: The backups of n2 are unknown: its version is too old"] = SecondBackups(Reply.Problem(404, "not-found", outcome: null)),
         ["skipped backups: The backups of n2 are unknown: permission denied"] = SecondBackups(Reply.Problem(403, "forbidden", outcome: null)),
         ["warning mirrors: The cluster is an unpromoted standby for all keys (following, but no mirror is working)"] = cluster =>
@@ -214,8 +203,8 @@ public sealed class DoctorCommandTests : IDisposable
 
     private static Action<FakeCluster> Second(Func<NodeStatus, NodeStatus> change) => cluster => cluster.Second = change;
 
-    private static Action<FakeCluster> Certificate(double days, double caDays = 3000) =>
-        Second(status => status with { Certificates = [new("nodes", DateTime.UtcNow.AddDays(days), DateTime.UtcNow.AddDays(caDays))] });
+    private static Func<NodeStatus, NodeStatus> Failing(string check, string impact) =>
+        status => status with { Problems = [new(check, impact, "It fails.", "Mend it.")] };
 
     private static Action<FakeCluster> SecondAsReplica(Func<NodeStatus, NodeStatus> change) => Second(status => change(status) with { Role = "learner" })
         + (cluster => cluster.Listed = one => one.Id == "2" ? one with { ReadReplica = true } : one);

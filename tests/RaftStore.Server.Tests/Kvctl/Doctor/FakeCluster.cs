@@ -74,7 +74,7 @@ internal sealed class FakeCluster : IDisposable
         "/v1/backups" => Backups(number),
         "/v1/kv" => Checkpoints,
         "/v1/quotas" => Reply.Json(200, JsonSerializer.Serialize(new PrefixQuotaList(7, [Quota]), ApiJson.Default.PrefixQuotaList)),
-        "/metrics" => Reply.Json(200, $"raftstore_formed 1\nraftstore_prefix_quota_used_bytes{{prefix=\"{Quota.Prefix}\"}} 89\n"),
+        "/metrics" => Reply.Json(200, $"raftstore_raft_term 4\nraftstore_prefix_quota_used_bytes{{prefix=\"{Quota.Prefix}\"}} 89\n"),
         _ => Reply.Problem(403, "forbidden", outcome: null),
     };
 

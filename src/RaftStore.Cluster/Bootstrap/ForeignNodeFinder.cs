@@ -1,0 +1,115 @@
+using System.Collections.Immutable;
+using System.Net.Sockets;
+using RaftStore.Cluster.Settings;
+
+namespace RaftStore.Cluster.Bootstrap;
+
+/// <summary>Looks for nodes of other clusters where this node expects its peers: at the addresses of voters that are not connected, in <c>--cluster</c>, and
+/// behind <c>--discover</c>. Raft cannot notice these, because each of the clusters may have a quorum of its own (ADR 55).</summary>
+/// <param name="members">Returns the members as of the last applied entry.</param>
+/// <param name="isConnected">Tells whether a member has a connection to this node.</param>
+internal sealed class ForeignNodeFinder(
+    ServerSettings settings, PeerIdentity self, Func<Configuration> members, Func<NodeId, bool> isConnected, BootstrapEnvironment environment)
+{
+    /// <summary>The time between two rounds, in milliseconds. In a healthy cluster, a round opens no connection.</summary>
+    private const int IntervalMs = 10_000;
+
+    /// <summary>How long a lookup or a probe may take, in milliseconds.</summary>
+    private const int TimeoutMs = 2000;
+
+    /// <summary>The configured addresses at which a node of this cluster has responded. They are not probed again.</summary>
+    private readonly HashSet<string> _confirmed = [];
+
+    private volatile ForeignNodes? _found;
+
+    /// <summary>The result of the last round. Any thread may read it.</summary>
+    /// <remarks>Before the first round, a node that is its own quorum cannot know that it is in the right cluster. Any other node needs peers to be
+    /// ready.</remarks>
+    public ForeignNodes Found => _found ?? (members().IsSoleVoter(self.Id) && ExpectsPeers ? ForeignNodes.Unknown : ForeignNodes.None);
+
+    private bool ExpectsPeers => settings.InitialMembers.Length > 1 || settings.Discover is not null;
+
+    /// <summary>Probes in rounds, until the node stops.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        try
+        {
+            while (true)
+            {
+                _found = await FindAsync();
+                await Task.Delay(TimeSpan.FromMilliseconds(IntervalMs), environment.Time, stopping);
+            }
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // The node is stopping.
+        }
+    }
+
+    private async Task<ForeignNodes> FindAsync()
+    {
+        string[] discovered = await ResolveAsync();
+        string[] configured = [.. settings.InitialMembers.Where(listed => listed.Name != self.Name).Select(listed => listed.PeerAddress), .. discovered];
+        _confirmed.IntersectWith(configured);
+
+        ImmutableArray<Member> voters = members().Voters;
+        string[] missing = [.. voters.Where(voter => voter.Id != self.Id && !isConnected(voter.Id)).Select(voter => voter.PeerAddress)];
+        IEnumerable<string> addresses = configured.Except(_confirmed).Union(missing);
+        ProbeResult[] probes = await Task.WhenAll(addresses.Select(address => environment.ProbeAsync(self, address, TimeoutMs, limitMs: TimeoutMs)));
+
+        List<ForeignNode> foreign = [];
+        foreach (ProbeResult probe in probes)
+        {
+            if (probe.Node?.Cluster == self.Cluster)
+            {
+                _confirmed.Add(probe.Address);
+            }
+            else if (probe.Node is { } other && other.Cluster != ClusterId.None)
+            {
+                foreign.Add(new ForeignNode(probe.Address, other.Name, other.Cluster));
+            }
+        }
+
+        ImmutableArray<ForeignNode> nodes = [.. foreign.DistinctBy(other => (other.Cluster, other.Name))];
+        int displacedVoters = missing.Count(address => foreign.Exists(other => other.Address == address));
+        return new ForeignNodes(nodes, IsOutnumbering: nodes.Length >= voters.Length - displacedVoters);
+    }
+
+    private async Task<string[]> ResolveAsync()
+    {
+        if (settings.Discover is not { } target)
+        {
+            return [];
+        }
+
+        try
+        {
+            string[] listed = await environment.Network.ResolveAsync(target).WaitAsync(TimeSpan.FromMilliseconds(TimeoutMs), environment.Time);
+            return [.. listed.Order(StringComparer.Ordinal).Take(PeerDiscovery.MaxProbed)];
+        }
+        catch (Exception e) when (e is SocketException or TimeoutException)
+        {
+            // Go on with the addresses of the last round, so that a failed lookup does not end an alarm.
+            return [.. _confirmed, .. Found.Nodes.Select(other => other.Address)];
+        }
+    }
+}
+
+/// <summary>The nodes of other clusters at the addresses of this node's peers.</summary>
+/// <param name="IsOutnumbering">True if they are at least as many as this cluster's remaining voters. One stray node must not take a majority out of
+/// service.</param>
+internal sealed record ForeignNodes(ImmutableArray<ForeignNode> Nodes, bool IsOutnumbering)
+{
+    /// <summary>No other cluster was found.</summary>
+    public static ForeignNodes None { get; } = new([], IsOutnumbering: false);
+
+    /// <summary>The addresses have not been probed yet.</summary>
+    public static ForeignNodes Unknown { get; } = new([], IsOutnumbering: true) { IsKnown = false };
+
+    /// <summary>False only for <see cref="Unknown"/>.</summary>
+    public bool IsKnown { get; private init; } = true;
+}
+
+/// <summary>A node of another cluster.</summary>
+/// <param name="Address">The probed address, as host:port.</param>
+internal sealed record ForeignNode(string Address, string Name, ClusterId Cluster);

@@ -1,0 +1,228 @@
+using RaftStore.Cluster.Bootstrap;
+using RaftStore.Contracts;
+using RaftStore.Node;
+using RaftStore.Services.Audit;
+using RaftStore.Services.Backup;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
+using static RaftStore.Contracts.HealthImpacts;
+using NodeStatus = RaftStore.Node.NodeStatus;
+
+namespace RaftStore.Services.Health;
+
+/// <summary>The one definition of a node's health (ADR 55). The probes, systemd, <c>kvctl</c>, the dashboard and the metrics all read it. Thread-safe.</summary>
+/// <param name="audit">Null without <c>--audit-log</c>.</param>
+/// <param name="backups">Null without <c>--backup-to</c>.</param>
+internal sealed class HealthService(NodeService node, ServerSettings settings, AuditLog? audit = null, BackupScheduler? backups = null)
+{
+    /// <summary>The check that fails while the node cannot serve even stale reads.</summary>
+    public const string SerializableRead = "serializable_read";
+
+    /// <summary>The check that fails while the node reaches no quorum.</summary>
+    public const string LinearizableRead = "linearizable_read";
+
+    /// <summary>How long a probe waits for other nodes, in milliseconds. It is short, because probes time out quickly.</summary>
+    public const int ProbeTimeoutMs = 1000;
+
+    private const string CorrectAddresses = "Find out which cluster has your data. Stop the nodes of the other, or correct the addresses. "
+        + "See 'Another cluster' in docs/health.md.";
+
+    private readonly DateTime _startTime = node.Host.Time.GetUtcNow().UtcDateTime;
+
+    /// <summary>All checks, the gravest first. Those that etcd 3.5.30 has too keep its names. To add a check, add a row here and in
+    /// <c>docs/health.md</c>.</summary>
+    public IReadOnlyList<HealthCheck> Checks => field ??=
+    [
+        new("running", OutOfService, FindShutdown, "Wait until it has stopped."),
+        new("data_corruption", OutOfService, FindCorruption, $"Keep a copy of its data directory, report this, and run kvctl member repair {settings.Name}."),
+        new(SerializableRead, OutOfService, FindMissingState, "Wait. If this lasts, read its log."),
+        new("cluster_id", OutOfService, () => FindForeignNodes(isOutnumbered: true), CorrectAddresses),
+        new(LinearizableRead, OutOfService, FindMissingQuorum,
+            "Start the voters that are down. Check the network between the peer addresses, the peer certificates, and its log."),
+        new("commit", OutOfService, FindStalledCommit,
+            "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST)."),
+        new("disk_io", Degraded, FindStuckDisk, "Look for errors in dmesg, and check that the volume is attached. If the disk is broken, replace the member."),
+        new("disk_space", Degraded, FindFullDisk, "Enlarge the disk, or delete keys and run kvctl compact. Never remove files from the data directory."),
+        new("memory", Degraded, FindLowMemory, "Raise its --max-memory, or delete keys. kvctl status shows what uses the memory."),
+        new("quota", Degraded, FindFullStore, "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
+            + "If the cluster is read-only, then run kvctl settings set readOnly=0."),
+        new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
+        new("backups", Warning, FindFailingBackups,
+            "Check that the target is reachable and has space, and that the credentials are valid. Meanwhile, run kvctl snapshot save."),
+        new("certificates", Warning, FindExpiringCertificate,
+            "Replace the files, which the node reloads without a restart. For a CA, see 'Change the CA' in docs/tls.md."),
+    ];
+
+    private DateTime Now => node.Host.Time.GetUtcNow().UtcDateTime;
+
+    /// <summary>The checks that fail now, the gravest first. Never waits.</summary>
+    /// <param name="showsDetails">False for a caller who may not see paths and addresses.</param>
+    public List<HealthProblem> FindProblems(bool showsDetails)
+    {
+        List<HealthProblem> problems = [];
+        foreach (HealthCheck check in Checks)
+        {
+            if (check.Find() is { } fault)
+            {
+                problems.Add(check.Describe(fault, showsDetails));
+            }
+        }
+
+        return problems;
+    }
+
+    /// <summary>Runs a check for a probe. A probe may wait, so it tries a linearizable read, and does not rely on the last heartbeat.</summary>
+    /// <returns>Null if the check passes.</returns>
+    public async ValueTask<HealthFault?> ProbeAsync(HealthCheck check)
+    {
+        if (check.Name != LinearizableRead)
+        {
+            return check.Find();
+        }
+
+        if (!node.IsStarted)
+        {
+            return FindMissingState();
+        }
+
+        RefusalReason refusal = await node.ConfirmReadAsync(ProbeTimeoutMs);
+        return OutcomeMapper.OfRead(refusal) is { } problem ? FindMissingQuorum() ?? new HealthFault(problem.Detail) : null;
+    }
+
+    /// <summary>Probes the checks that take a node out of service.</summary>
+    /// <returns>The gravest problem; null if the node is ready.</returns>
+    public async ValueTask<HealthProblem?> ProbeReadinessAsync(bool showsDetails)
+    {
+        foreach (HealthCheck check in Checks.Where(check => check.Impact == OutOfService))
+        {
+            HealthFault? fault = await ProbeAsync(check);
+            if (fault is not null)
+            {
+                return check.Describe(fault, showsDetails);
+            }
+        }
+
+        return null;
+    }
+
+    private HealthFault? FindShutdown() => node.Stopping.IsCancellationRequested ? new("The node is shutting down") : null;
+
+    private HealthFault? FindCorruption() =>
+        node.StatusOrNull?.Divergence is null ? null : new("The node is quarantined, because its state differs from the others'");
+
+    private HealthFault? FindMissingState()
+    {
+        if (node.StatusOrNull is not { } status)
+        {
+            return new($"The node has not started: {node.PhaseDetail}");
+        }
+
+        if (status.Loading is { } loading)
+        {
+            return new($"The node is loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB");
+        }
+
+        return node.ReadReplicaProblem is { } problem ? new(problem.Detail) : null;
+    }
+
+    private HealthFault? FindForeignNodes(bool isOutnumbered)
+    {
+        ForeignNodes found = node.Host.ForeignNodes;
+        if (found.IsOutnumbering != isOutnumbered || (found.IsKnown && found.Nodes.IsEmpty))
+        {
+            return null;
+        }
+
+        if (!found.IsKnown)
+        {
+            return new("The node is asking its peers which cluster they belong to");
+        }
+
+        string text = isOutnumbered
+            ? "Another cluster runs at the addresses of this node's peers, so clients may get different answers"
+            : "A node of another cluster runs at a peer's address";
+        return new(text, string.Join(", ", found.Nodes.Select(other => $"{other.Name} at {other.Address} is in cluster {other.Cluster}")));
+    }
+
+    /// <summary>A node without a usable state cannot serve reads either, but another check says why.</summary>
+    private HealthFault? FindMissingQuorum()
+    {
+        if (node.StatusOrNull is not { Loading: null, Divergence: null } status)
+        {
+            return null;
+        }
+
+        if (status.IsLeaderless)
+        {
+            return new("The node has no leader, so it serves only stale reads");
+        }
+
+        if (status.FreshAsOfMs < 0)
+        {
+            return node.Counters.ConfirmedReads == 0 ? new("The node has not caught up with its leader since it started") : null;
+        }
+
+        bool isBehind = node.Clock.NowMs - status.FreshAsOfMs > settings.MaxElectionTimeoutMs + settings.RequestTimeoutMs;
+        return isBehind ? new("The node is so far behind its leader that requests time out") : null;
+    }
+
+    /// <summary>A read needs only heartbeats, so it succeeds even if no entry reaches a majority.</summary>
+    private HealthFault? FindStalledCommit() => node.StatusOrNull is { IsCommitStalled: true } status
+        ? new($"The commit index stands still at {status.CommitIndex}, because the leader's entries reach no majority") : null;
+
+    private HealthFault? FindStuckDisk() =>
+        node.StatusOrNull is { IsDiskStuck: true } ? new("The disk is stuck. Writes need working disks on a majority") : null;
+
+    private HealthFault? FindFullDisk()
+    {
+        NodeStatus? status = node.StatusOrNull;
+        if (status is not { HasLogSpace: false })
+        {
+            return null;
+        }
+
+        return new("The disk is full", status.DiskShortage is { } disk ? $"it has {disk.FreeBytes >> 20} MiB free, and needs {disk.NeededBytes >> 20}" : null);
+    }
+
+    private HealthFault? FindLowMemory() =>
+        node.StatusOrNull is { HasMemory: false } ? new("The node is short of memory. As leader, it refuses puts") : null;
+
+    private HealthFault? FindFullStore()
+    {
+        if (node.View is not { } view)
+        {
+            return null;
+        }
+
+        QuotaUsage quota = QuotaUsage.Of(view, settings.QuotaBytes);
+        if (quota.IsReadOnly)
+        {
+            return new("The cluster is read-only");
+        }
+
+        return quota.IsNearlyFull ? new("The store is full or nearly full. At its quota, puts are refused") : null;
+    }
+
+    /// <summary>A backup takes time, and a change of the leader may interrupt it, so only the second missed backup counts.</summary>
+    private HealthFault? FindFailingBackups()
+    {
+        if (backups is null)
+        {
+            return null;
+        }
+
+        if (backups.Error is { } error)
+        {
+            return new("Backups fail", error);
+        }
+
+        TimeSpan age = Now - (backups.LastSuccess ?? _startTime);
+        return age.TotalMilliseconds > 2.0 * settings.BackupIntervalMs ? new("No backup has succeeded for two intervals") : null;
+    }
+
+    private HealthFault? FindExpiringCertificate()
+    {
+        string[] warnings = [.. node.Certificates.Select(files => files.Current.DescribeExpiry(files.Purpose, Now)).OfType<string>()];
+        return warnings.Length == 0 ? null : new(string.Join(". ", warnings));
+    }
+}
