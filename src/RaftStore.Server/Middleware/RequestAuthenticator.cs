@@ -48,7 +48,7 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
         {
             if (!credentials.StartsWith(Basic, StringComparison.OrdinalIgnoreCase))
             {
-                return authenticator.IdentifyAsync(anonymous, rules, credentials, extendsLogin: request.Policy.IsEtcd);
+                return authenticator.IdentifyAsync(anonymous, rules, credentials, extendsLogin: request.Policy.IsEtcd, Parameters.IsStale(request.Target));
             }
 
             // As in etcd, a password is ignored while authentication is off. It may be meant for a proxy.

@@ -65,12 +65,14 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
     /// <summary>Checks a token, with or without the Bearer prefix.</summary>
     /// <param name="extendsLogin">True to extend a login token's expiry to <c>--login-ttl</c> from now, as etcd does.</param>
-    public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller anonymous, AuthView? rules, string presented, bool extendsLogin)
+    /// <param name="isStale">True for a stale read, which judges a login's expiry by this node's own state.</param>
+    public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(
+        Caller anonymous, AuthView? rules, string presented, bool extendsLogin, bool isStale = false)
     {
         ReadOnlySpan<char> token = TokenIn(presented);
         if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || !IsValid(known.Caller, rules))
         {
-            return FindAsync(anonymous, token.ToString(), extendsLogin);
+            return FindAsync(anonymous, token.ToString(), extendsLogin, isStale);
         }
 
         if (extendsLogin)
@@ -116,7 +118,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         }
     }
 
-    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(Caller anonymous, string token, bool extendsLogin)
+    private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(Caller anonymous, string token, bool extendsLogin, bool isStale)
     {
         if (host.Replica is not { } replica)
         {
@@ -127,7 +129,8 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         TokenHash hash = TokenHash.Of(token);
         Caller caller = Find(hash);
         Problem? unsure = null;
-        if (!caller.IsAuthenticated || (caller.Login != UInt128.Zero && caller.ExpiresMs <= NowMs))
+        bool isExpiredLogin = caller.Login != UInt128.Zero && caller.ExpiresMs <= NowMs;
+        if (!caller.IsAuthenticated || (isExpiredLogin && !isStale))
         {
             unsure = OutcomeMapper.BeforeWrite(await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs));
             caller = Find(hash);

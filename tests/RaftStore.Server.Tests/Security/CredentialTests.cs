@@ -57,6 +57,19 @@ public sealed class CredentialTests
     });
 
     [Fact]
+    public void StaleRead_NodeHearsNoLeader_RefusesAnExpiredLoginWithoutWaiting() => Run(async (cluster, accounts, follower) =>
+    {
+        using HttpClient alone = cluster.Http(follower);
+        string login = await accounts.LogInAsync("ada");
+        Assert.Equal(200, await StatusAsync(alone, login, StaleRead));
+        cluster.Isolate(follower);
+
+        await cluster.DelayAsync(TimeSpan.FromSeconds(11));
+
+        Assert.Equal(401, await StatusAsync(alone, login, StaleRead));
+    });
+
+    [Fact]
     public void Put_TokenExpiresOnTheWayToTheLeader_IsNotApplied() => Run(async (cluster, accounts, follower) =>
     {
         using HttpClient slow = cluster.Http(follower);
