@@ -146,7 +146,9 @@ public sealed class GoldenDataTests : IDisposable
 
     private static EntryBatch WithCommand(EntryBatch batch, byte[] command) => EntryBatch.Seal(batch.Last, batch.ClusterTimeMs, EntryKind.Command, [command]);
 
+    /// <summary>LOCK is not read. A process that another test is starting may still have inherited this test's lock on it.</summary>
     private static string[] HashFiles(string path) => [.. Directory.GetFiles(path, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
+        .Where(file => Path.GetFileName(file) != "LOCK")
         .Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}")];
 
     /// <summary>Writes the log again with other batches, and keeps the checkpoint.</summary>
