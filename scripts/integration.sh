@@ -164,6 +164,7 @@ need_wirefilter() { from_debian ip:iproute2 nft:nftables wirefilter:vde2; }
 need_extended_tools() {
   if ((EUID == 0)) && has apt-get; then
     from_debian strace:strace ip:iproute2 nft:nftables etcd:etcd-server etcdctl:etcd-client redis-server:redis-server shellcheck:shellcheck
+    from_debian logrotate:logrotate
     require_packages patroni postgresql python3-etcd3
   fi
   export NODE_PATH=$tools/npm/node_modules

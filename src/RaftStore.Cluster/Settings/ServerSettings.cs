@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using RaftStore.Cluster.Limits;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Settings;
 
@@ -118,10 +119,11 @@ internal sealed record ServerSettings(FlagSet Flags)
         "How long a login lasts. Then clients log in again.");
 
     public string? AuditPath { get; } = Flags.Text(FlagGroup.Monitoring, "audit-log", "FILE",
-        "Writes a line for each request to this file: the caller, its address, the action, the keys and the outcome, but never a value.");
+        "Writes a line for each request to this file: the caller, its address, the action, the keys and the outcome, but never a value. "
+        + "With -, the lines go to standard output.");
 
     public long MaxAuditFileBytes { get; } = Flags.Size(FlagGroup.Monitoring, "audit-log-size", 100 * MiB, 64 * KiB, TiB,
-        "The size at which the audit log is rotated to FILE.1. Ten such files are kept.");
+        "The size at which the audit log is rotated to FILE.1. Ten such files are kept. A pipe or standard output is never rotated.");
 
     public bool RefusesWhenAuditLogIsFull { get; } = Flags.Choice(FlagGroup.Monitoring, "audit-log-full", ["drop", "refuse"],
         "What to do while the audit log cannot be written: drop its lines, which /metrics counts, or refuse requests.") == "refuse";
@@ -220,9 +222,10 @@ internal sealed record ServerSettings(FlagSet Flags)
     public bool ServesEtcd { get; } = Flags.Choice(FlagGroup.Etcd, "etcd-api", ["on", "off"],
         "Whether etcd's API is served too, on the addresses of --listen.") == "on";
 
-    /// <summary>The reported etcd version. The default is the etcd release that RaftStore's compatibility is tested against.</summary>
-    public Version EtcdVersion { get; } = Flags.Version(FlagGroup.Etcd, "etcd-version", new Version(3, 5, 30),
-        "The version reported to etcd's clients, for tools that require a later etcd. It changes no behaviour.");
+    /// <summary>The reported etcd version. With <c>RejectOldCluster</c>, etcd's Go client accepts only its own minor version and the one before, so
+    /// the client of 3.7 needs 3.6.</summary>
+    public Version EtcdVersion { get; } = Flags.Version(FlagGroup.Etcd, "etcd-version", new Version(3, 6, 5),
+        "The version reported to etcd's clients, for tools that require another one. It changes no behaviour.");
 
     public int EtcdProgressMs { get; init; } = Flags.Duration(FlagGroup.Etcd, "etcd-progress-interval", 10 * Minute, 100, Hour,
         "How often an idle watch of etcd's API reports its progress, if it asks for that. It reports earlier if the store's revision has moved.");
@@ -247,7 +250,12 @@ internal sealed record ServerSettings(FlagSet Flags)
     public TlsPaths? PeerTls { get; init; }
 
     /// <summary>The audit log's settings; null without an audit log.</summary>
-    public AuditSettings? Audit => AuditPath is null ? null : new AuditSettings(Path.GetFullPath(AuditPath), MaxAuditFileBytes, RefusesWhenAuditLogIsFull);
+    public AuditSettings? Audit => AuditPath switch
+    {
+        null => null,
+        StandardStreams.Dash => new AuditSettings(AuditPath, MaxAuditFileBytes, RefusesWhenAuditLogIsFull),
+        _ => new AuditSettings(Path.GetFullPath(AuditPath), MaxAuditFileBytes, RefusesWhenAuditLogIsFull),
+    };
 }
 
 /// <summary>An entry of <c>--cluster</c>.</summary>
@@ -260,6 +268,7 @@ internal sealed record InitialMember(string Name, string PeerAddress);
 internal sealed record TlsPaths(string Certificate, string Key, string? Authorities);
 
 /// <summary>Where and how to write the audit log.</summary>
+/// <param name="Path">A full path, or <c>-</c> for standard output.</param>
 /// <param name="MaxFileBytes">The size at which the file is rotated.</param>
 /// <param name="RefusesWhenFull">True to refuse requests while the file cannot be written; false to serve them without audit lines.</param>
 internal sealed record AuditSettings(string Path, long MaxFileBytes, bool RefusesWhenFull);

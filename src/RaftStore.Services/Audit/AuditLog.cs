@@ -6,10 +6,13 @@ using System.Threading.Channels;
 using System.Threading.RateLimiting;
 using RaftStore.Cluster.Tls;
 using RaftStore.Services.Errors;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>Writes one line of JSON per request to a file, in the background. A full file is rotated, and the oldest file is deleted.</summary>
+/// <summary>Writes one line of JSON per request to a file, a pipe or standard output, in the background. A full file is rotated, and the oldest file is
+/// deleted.</summary>
+/// <remarks>Before each write, the log checks that its path still leads to the open file. So it follows logrotate without a signal.</remarks>
 internal sealed class AuditLog : IAsyncDisposable
 {
     /// <summary>How many rotated files are kept.</summary>
@@ -20,12 +23,22 @@ internal sealed class AuditLog : IAsyncDisposable
 
     private const int BatchBytes = 64 << 10;
 
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+    /// <summary>How often an idle log checks its file, and a failed write is repeated.</summary>
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>How long logrotate gets to create the next file and set its owner, once it has renamed the last. If it finds a file there, it complains, and
+    /// renames that too.</summary>
+    private static readonly TimeSpan CreationDelay = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>A write that takes longer counts as failing. A busy disk or a log collector pauses for less.</summary>
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(5);
+
     private static readonly JsonWriterOptions Json = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     private readonly AuditSettings _settings;
     private readonly string _node;
     private readonly ILogger _log;
+    private readonly TimeProvider _time;
     private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(new UnboundedChannelOptions { SingleReader = true });
 
     /// <summary>Throttles lines that may be part of a flood, so that an attacker would need days to push older lines out of a default-sized audit log. Failed
@@ -35,25 +48,37 @@ internal sealed class AuditLog : IAsyncDisposable
             _ => new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) }));
 
     private readonly Task _writing;
-    private FileStream? _file;
+    private IAppendFile? _file;
     private long _waitingBytes;
     private long _dropped;
     private long _skipped;
     private volatile bool _isStopping;
-    private volatile bool _isBroken;
+    private volatile string? _error;
 
-    /// <summary>Opens the file.</summary>
+    /// <summary>The timestamp at which the current write began; 0 between writes.</summary>
+    private long _writingSince;
+
+    /// <summary>Opens the file. A pipe may get its reader later.</summary>
+    /// <param name="time">Measures how long a write takes.</param>
     /// <exception cref="SettingsException">The file cannot be opened.</exception>
-    public AuditLog(AuditSettings settings, string node, ILogger log)
+    public AuditLog(AuditSettings settings, string node, ILogger log, TimeProvider? time = null)
     {
-        (_settings, _node, _log) = (settings, node, log);
+        _settings = settings;
+        _node = node;
+        _log = log;
+        _time = time ?? TimeProvider.System;
         try
         {
-            _file = Open();
+            _file = IAppendFile.Open(settings.Path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new SettingsException($"--audit-log cannot be written: {e.Message}");
+            if (Inode.At(settings.Path) is not { IsPipe: true })
+            {
+                throw new SettingsException($"--audit-log {settings.Path} cannot be written: {e.Message}");
+            }
+
+            NoteError(e);
         }
 
         _writing = Task.Run(WriteAllAsync);
@@ -62,8 +87,31 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>How many lines were lost because they could not be written.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
 
+    /// <summary>A clause that says why lines cannot be written now; null if they can. It changes within seconds, also on an idle node. Thread-safe.</summary>
+    public string? Failure
+    {
+        get
+        {
+            if (_error is { } error)
+            {
+                return error;
+            }
+
+            if (IsStalled || Interlocked.Read(ref _waitingBytes) >= MaxWaitingBytes / 2)
+            {
+                return $"{Destination} does not take lines as fast as they arrive";
+            }
+
+            return null;
+        }
+    }
+
     /// <summary>True if requests must be rejected because the audit log cannot record them.</summary>
-    public bool MustRefuse => _settings.RefusesWhenFull && (_isBroken || Interlocked.Read(ref _waitingBytes) >= MaxWaitingBytes / 2);
+    public bool MustRefuse => _settings.RefusesWhenFull && Failure is not null;
+
+    private string Destination => _settings.Path == StandardStreams.Dash ? "standard output" : _settings.Path;
+
+    private bool IsStalled => Interlocked.Read(ref _writingSince) is not 0 and long since && _time.GetElapsedTime(since) >= StallTimeout;
 
     /// <summary>Queues a line. The line is discarded if the queue is full.</summary>
     /// <param name="mayBeFlood">True to throttle the line: excess lines are only counted, so an attacker cannot push evidence out of the files.</param>
@@ -82,22 +130,26 @@ internal sealed class AuditLog : IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Writes the waiting lines. Gives up if a write hangs, so that a pipe that nobody reads cannot keep the node from stopping.</summary>
     public async ValueTask DisposeAsync()
     {
         _isStopping = true;
         _waiting.Writer.TryComplete();
-#pragma warning disable VSTHRD003 // This object started it.
-        await _writing;
-#pragma warning restore VSTHRD003
-        _file?.Dispose();
+        while (!_writing.IsCompleted && !IsStalled)
+        {
+            await WaitBrieflyAsync(_writing);
+        }
+
         await _floodLines.DisposeAsync();
     }
+
+    /// <summary>Waits for a task, but at most for <see cref="CheckInterval"/>.</summary>
+    private static async Task WaitBrieflyAsync(Task task) => await task.WaitAsync(CheckInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private async Task WriteAllAsync()
     {
         ArrayBufferWriter<byte> batch = new(2 * BatchBytes);
-        while (await _waiting.Reader.WaitToReadAsync())
+        while (await WaitForLinesAsync())
         {
             int lines = 0;
             while (batch.WrittenCount < BatchBytes && _waiting.Reader.TryRead(out AuditLine? line))
@@ -107,7 +159,7 @@ internal sealed class AuditLog : IAsyncDisposable
                 lines++;
             }
 
-            while (!TryWrite(batch.WrittenSpan))
+            while (!await TryWriteAsync(batch.WrittenMemory))
             {
                 if (!_settings.RefusesWhenFull || _isStopping)
                 {
@@ -115,73 +167,88 @@ internal sealed class AuditLog : IAsyncDisposable
                     break;
                 }
 
-                await Task.Delay(RetryInterval);
+                await Task.Delay(CheckInterval);
             }
 
             batch.ResetWrittenCount();
         }
+
+        Close();
     }
 
-    private bool TryWrite(ReadOnlySpan<byte> lines)
+    /// <summary>Keeps checking the file while there is nothing to write.</summary>
+    /// <returns>False once the log is stopping and has no more lines.</returns>
+    private async Task<bool> WaitForLinesAsync()
     {
+        Task<bool> arrival = _waiting.Reader.WaitToReadAsync().AsTask();
+        await WaitBrieflyAsync(arrival);
+        while (!arrival.IsCompleted)
+        {
+            await TryWriteAsync(ReadOnlyMemory<byte>.Empty);
+            await WaitBrieflyAsync(arrival);
+        }
+
+        return await arrival;
+    }
+
+    /// <param name="lines">Empty to only check the file.</param>
+    private async ValueTask<bool> TryWriteAsync(ReadOnlyMemory<byte> lines)
+    {
+        Interlocked.Exchange(ref _writingSince, _time.GetTimestamp());
         try
         {
-            _file ??= Open();
-            if (_file.CanSeek && _file.Length > 0 && _file.Length + lines.Length > _settings.MaxFileBytes)
+            IAppendFile file = await FollowPathAsync();
+            if (lines.IsEmpty)
             {
-                Rotate();
+                file.Check();
+            }
+            else
+            {
+                Append(file, lines.Span);
             }
 
-            long before = _file.CanSeek ? _file.Length : 0;
-            try
-            {
-                _file.Write(lines);
-            }
-            catch (IOException) when (_file.CanSeek)
-            {
-                // Truncate the partly written line, which would make the next line unreadable.
-                _file.SetLength(before);
-                throw;
-            }
-
-            _isBroken = false;
+            _error = null;
             return true;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            if (!_isBroken)
-            {
-                SecurityLog.AuditFailed(_log, _settings.Path, e.Message);
-            }
-
-            _isBroken = true;
+            NoteError(e);
             return false;
         }
+        finally
+        {
+            Interlocked.Exchange(ref _writingSince, 0);
+        }
     }
 
-    private FileStream Open()
+    /// <summary>Returns the file that is at the path now.</summary>
+    private async ValueTask<IAppendFile> FollowPathAsync()
     {
-        // A pipe, such as /dev/stdout, cannot be appended to.
-        bool isFile = !File.Exists(_settings.Path) || !File.GetAttributes(_settings.Path).HasFlag(FileAttributes.Device);
-        FileStreamOptions options = new()
+        if (_file is { IsAtPath: false })
         {
-            Mode = isFile ? FileMode.Append : FileMode.Open,
-            Access = FileAccess.Write,
-            Share = FileShare.Read,
-            BufferSize = 0
-        };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+            Close();
+            await Task.Delay(CreationDelay);
         }
 
-        return new FileStream(_settings.Path, options);
+        _file ??= IAppendFile.Open(_settings.Path);
+        return _file;
     }
 
-    private void Rotate()
+    private void Append(IAppendFile file, ReadOnlySpan<byte> lines)
     {
-        _file!.Dispose();
-        _file = null;
+        long lengthBytes = file.LengthBytes;
+        if (lengthBytes > 0 && lengthBytes + lines.Length > _settings.MaxFileBytes)
+        {
+            file = Rotate();
+        }
+
+        file.Append(lines);
+    }
+
+    /// <returns>The new file.</returns>
+    private IAppendFile Rotate()
+    {
+        Close();
         for (int number = MaxOldFiles - 1; number >= 0; number--)
         {
             string from = number == 0 ? _settings.Path : $"{_settings.Path}.{number}";
@@ -191,7 +258,24 @@ internal sealed class AuditLog : IAsyncDisposable
             }
         }
 
-        _file = Open();
+        _file = IAppendFile.Open(_settings.Path);
+        return _file;
+    }
+
+    private void Close()
+    {
+        _file?.Dispose();
+        _file = null;
+    }
+
+    private void NoteError(Exception error)
+    {
+        if (_error is null)
+        {
+            SecurityLog.AuditFailed(_log, _settings.Path, error.Message);
+        }
+
+        _error = $"{Destination} cannot be written: {error.Message}";
     }
 
     private static void FormatFlag(Utf8JsonWriter json, ReadOnlySpan<byte> name, bool? value)

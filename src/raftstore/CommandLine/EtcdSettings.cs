@@ -37,6 +37,7 @@ internal static class EtcdSettings
         ["--auto-compaction-mode"] = "Use kvctl settings set historyAge=1h.",
         ["--config-file"] = "Put the settings into appsettings.json next to the program, or into RAFTSTORE_ variables.",
         ["--force-new-cluster"] = "See raftstore recover --help.",
+        ["--watch-progress-notify-interval"] = "--etcd-progress-interval",
         ["--experimental-watch-progress-notify-interval"] = "--etcd-progress-interval",
     };
 

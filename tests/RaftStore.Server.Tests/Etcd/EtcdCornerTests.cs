@@ -130,10 +130,10 @@ public sealed class EtcdCornerTests : IAsyncLifetime
 
         StatusResponse status = await _etcd.CallAsync(EtcdMethods.Status, new EmptyRequest());
 
-        Assert.Equal(("3.5.0", false), (status.StorageVersion, status.DowngradeInfo!.Enabled));
+        Assert.Equal(("3.6.0", false), (status.StorageVersion, status.DowngradeInfo!.Enabled));
         Assert.InRange(status.DbSize, 1, status.DbSizeQuota);
         Assert.Equal(revision, (await _etcd.CallAsync(EtcdMethods.HashKv, new HashKvRequest())).HashRevision);
-        Assert.Equal("3.5.0", (await _etcd.ReadAllAsync(EtcdMethods.Snapshot, new EmptyRequest()))[^1].Version);
+        Assert.Equal("3.6.0", (await _etcd.ReadAllAsync(EtcdMethods.Snapshot, new EmptyRequest()))[^1].Version);
         Assert.Equal(StatusCode.InvalidArgument, (await _etcd.RefusalAsync(EtcdMethods.Downgrade, new DowngradeRequest { Version = "3.4" })).Code);
     }
 

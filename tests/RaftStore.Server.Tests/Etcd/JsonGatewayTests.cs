@@ -73,14 +73,15 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task VersionAndHealth_RespondLikeEtcd()
     {
-        // kubeadm 1.34.3 wants 3.5.24 or later. The limit moves with each release.
+        // With RejectOldCluster, the Go client 3.7.1 wants 3.6.0 or later in Status (checkVersion in client/v3/client.go). kubeadm 1.34.3 wants 3.5.24.
         JsonNode version = JsonNode.Parse(await node.Client.GetStringAsync("/version"))!;
-        Assert.Equal(("3.5.30", "3.5.0"), ((string?)version["etcdserver"], (string?)version["etcdcluster"]));
+        Assert.Equal(("3.6.5", "3.6.0"), ((string?)version["etcdserver"], (string?)version["etcdcluster"]));
+        Assert.Equal("3.6.5", (string?)(await node.Client.PostAsync("/v3/maintenance/status", content: null).JsonAsync())["version"]);
         Assert.Equal("""{"health":"true","reason":""}""", await node.Client.GetStringAsync("/health"));
 
-        await using TestServer later = await TestServer.StartReadyAsync(("etcd-version", "3.6.5"));
-        Assert.Equal("""{"etcdserver":"3.6.5","etcdcluster":"3.6.0","storage":"3.6.0"}""", await later.Client.GetStringAsync("/version"));
-        Assert.Equal("3.6.5", (string?)(await later.Client.PostAsync("/v3/maintenance/status", content: null).JsonAsync())["version"]);
+        await using TestServer later = await TestServer.StartReadyAsync(("etcd-version", "3.7.1"));
+        Assert.Equal("""{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}""", await later.Client.GetStringAsync("/version"));
+        Assert.Equal("3.7.1", (string?)(await later.Client.PostAsync("/v3/maintenance/status", content: null).JsonAsync())["version"]);
     }
 
     // All of this is valid by protobuf's JSON mapping, and etcd 3.5.30 takes it.

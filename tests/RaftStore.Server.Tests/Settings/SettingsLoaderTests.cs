@@ -178,6 +178,7 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--initial-cluster n1=x:1", "'--initial-cluster' is not a setting; did you mean --cluster?")]
     [InlineData("--data-dir x", "did you mean --data?")]
     [InlineData("--cert-file=x", "did you mean --tls-cert?")]
+    [InlineData("--watch-progress-notify-interval=5s", "did you mean --etcd-progress-interval?")]
     [InlineData("--auto-compaction-retention 1h", "kvctl settings set historyAge")]
     [InlineData("--auth-token jwt", "There is no JWT")]
     [InlineData("--config-file etcd.yaml", "appsettings.json")]
