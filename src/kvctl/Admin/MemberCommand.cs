@@ -128,10 +128,11 @@ internal static class MemberCommand
     private static Command CreateRetain()
     {
         var names = new Argument<string[]>("NAME") { Description = "The members that stay.", Arity = ArgumentArity.OneOrMore };
+        var force = new FlagOption("--force", "Allow a single member to stay, although it survives no failure.");
         var command = new Command("retain",
             "Removes all members except the named ones and the read replicas. It removes nothing unless the named members are healthy voters. It is safe to "
             + "repeat.")
-        { names };
+        { names, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string[] staying = [.. session.Parsed.GetValue(names)!.Distinct()];
@@ -141,17 +142,20 @@ internal static class MemberCommand
             ClusterMember[] leaving = [.. cluster.Members.Where(member => !staying.Contains(member.Name) && member.ReadReplica != true)
                 .OrderBy(member => member.Healthy == true).ThenBy(member => member.Name == cluster.Leader)];
             string[] unfit = [.. staying.Except(cluster.Members.Where(member => member is { Role: "voter", Healthy: true }).Select(member => member.Name))];
-            if (leaving.Length > 0 && (unfit.Length > 0 || staying.Length == 1))
+            if (leaving.Length > 0 && (unfit.Length > 0 || (staying.Length == 1 && !force.GetValue(session))))
             {
                 session.Note("nothing was removed: " + (unfit.Length > 0
                     ? $"every member that stays must be a healthy voter. Check {string.Join(", ", unfit)} with kvctl status"
-                    : "a single member survives no failure. If you want that, use kvctl member remove --force"));
+                    : "a single member survives no failure. If you want that, add --force"));
                 return ExitCode.ConditionFailed;
             }
 
+            // Force would also skip the leader's check of the quorum, so it is used only for the step from two voters to one.
+            ClusterMember? forced = staying.Length == 1 ? leaving.LastOrDefault(member => member.Role == "voter") : null;
             foreach (ClusterMember member in leaving)
             {
-                PrintChange(session, await session.Client.Members.RemoveAsync(member.Id, force: false, cancellationToken), $"{member.Name} was removed");
+                MemberChangeResponse done = await session.Client.Members.RemoveAsync(member.Id, force: member.Id == forced?.Id, cancellationToken);
+                PrintChange(session, done, $"{member.Name} was removed");
             }
 
             return ExitCode.Ok;

@@ -32,7 +32,8 @@ internal static class UserCommand
     {
         TextArgument name = Name();
         var roles = new Option<string[]>("--role") { Description = "A role; may be given several times. root has full access.", HelpName = "ROLE" };
-        var noPassword = new FlagOption("--no-password", "The user authenticates only with a client certificate of this common name.");
+        var noPassword = new FlagOption("--no-password",
+            "The user authenticates only with a client certificate of this common name, or with one that has no common name but this DNS name.");
         var command = new Command("add", $"Creates a user. The password comes from {NewPasswordVariable}, or from a prompt.") { name, roles, noPassword };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {

@@ -73,6 +73,11 @@ internal sealed class ArchiveOptions
     /// <exception cref="BackupException">The target, the endpoint or the key file is not valid.</exception>
     public BackupArchive Open(Session session, string target, CancellationToken cancellationToken)
     {
+        if (target == "-")
+        {
+            throw new UsageException("automatic backups are many files, so TARGET cannot be -; for one snapshot, use kvctl snapshot restore -");
+        }
+
         DateTime? versionAt = _versionAt.GetValue(session) switch
         {
             null => null,

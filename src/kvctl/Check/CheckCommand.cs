@@ -29,7 +29,7 @@ internal static class CheckCommand
         { Min = 1, Max = 1_000_000_000 };
         var requestTimeout = new DurationOption(
             "--request-timeout", "How long a client waits for a response. After that, the outcome of a write is unknown.", "2s");
-        Option<string> report = SharedOptions.Text("--report", "FILE", "check-report.html", "The HTML report to write.");
+        Option<string> report = SharedOptions.Text("--report", "FILE", "check-report.html", "The HTML report to write. - is standard output.");
         var keep = new FlagOption("--keep-keys", "Keep the keys that the check wrote under check/.");
         var mirror = new TextOption("--mirror-to", "URL,…",
             "Also check kvctl mirror: mirror the keys into this other cluster, with the same credentials, and abort the mirror at random.");
@@ -67,7 +67,12 @@ internal static class CheckCommand
 
     private static async Task<int> RunAsync(Session session, CheckRunOptions options, CancellationToken cancellationToken)
     {
-        RequireWritable(options.ReportPath);
+        await using OutputPipe? pipe = await session.OpenPipeAsync(options.ReportPath, cancellationToken);
+        if (pipe is null)
+        {
+            RequireWritable(options.ReportPath);
+        }
+
         if (await session.WaitForLeaderAsync(cancellationToken) is not { } cluster)
         {
             session.Note("check: there is no leader, so every request would be refused; kvctl status shows which nodes are down");
@@ -85,7 +90,16 @@ internal static class CheckCommand
             $"check: {nodes.Count} {(nodes.Count == 1 ? "node" : "nodes")} ({string.Join(", ", nodes.Select(node => node.Name))}), {options.Clients} "
             + $"clients, seed {options.Seed}, keys under {options.Prefix}");
         CheckSummary summary = await new CheckRun(session, options, members).RunAsync(cancellationToken);
-        await File.WriteAllTextAsync(options.ReportPath, CheckReport.ToPage(summary), new UTF8Encoding(false), CancellationToken.None);
+        byte[] page = Encoding.UTF8.GetBytes(CheckReport.ToPage(summary));
+        if (pipe is null)
+        {
+            await File.WriteAllBytesAsync(options.ReportPath, page, CancellationToken.None);
+        }
+        else
+        {
+            await pipe.WriteAsync(page, CancellationToken.None);
+        }
+
         session.Print(session.IsJson ? CheckReport.ToJson(summary) + "\n" : CheckReport.ToText(summary));
         if (summary.CountOf(Verification.Operations.OperationOutcome.Ok) == 0)
         {

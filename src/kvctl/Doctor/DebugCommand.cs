@@ -16,7 +16,8 @@ internal static class DebugCommand
 
     public static Command Create()
     {
-        var file = new OptionalArgument("FILE", "The archive to create. Default: raftstore-debug-TIME.tar.gz. An existing file is never overwritten.");
+        var file = new OptionalArgument("FILE",
+            "The archive to create, or - for standard output. Default: raftstore-debug-TIME.tar.gz. An existing file is never overwritten.");
         var bundle = new Command("bundle", "Saves an archive for a bug report. It has the findings of doctor, and each member's status, settings and metrics. "
             + "The archive holds no keys, values, accounts or secrets. It does hold the members' names and addresses. It needs no quorum.") { file };
         bundle.SetAction(isWrite: false, (session, cancellationToken) => RunAsync(
@@ -26,7 +27,8 @@ internal static class DebugCommand
 
     private static async Task<int> RunAsync(Session session, string path, CancellationToken cancellationToken)
     {
-        if (Path.Exists(path))
+        await using OutputPipe? pipe = await session.OpenPipeAsync(path, cancellationToken);
+        if (pipe is null && Path.Exists(path))
         {
             throw new UsageException($"'{path}' exists already; name a new file");
         }
@@ -61,9 +63,19 @@ internal static class DebugCommand
             .. parts.Where(part => part.Reply.Body is null).Select(part => $"{part.Name}: {part.Reply.Failure}")];
         string? version = typeof(DebugCommand).Assembly.GetName().Version?.ToString(fieldCount: 3);
         string manifest = Json.Line(new(cluster.Now, version, missing), DoctorJson.Default.ManifestOutput);
-        Save(path, parts.Prepend(DebugBundleFile.Text("manifest.json", manifest)));
+        byte[] archive = Pack(parts.Prepend(DebugBundleFile.Text("manifest.json", manifest)));
+        if (pipe is null)
+        {
+            Save(path, archive);
+        }
+        else
+        {
+            await pipe.WriteAsync(archive, cancellationToken);
+        }
+
         Array.ForEach(missing, part => session.Note($"missing in the bundle: {part}"));
-        session.Print(new(path), DoctorJson.Default.DebugOutput, $"saved the diagnostics of {TextFormat.Count(cluster.Nodes.Count, "member")} to {path}\n");
+        session.Print(new(path), DoctorJson.Default.DebugOutput,
+            $"saved the diagnostics of {TextFormat.Count(cluster.Nodes.Count, "member")} to {pipe?.Name ?? path}\n");
         return ExitCode.Ok;
     }
 
@@ -100,14 +112,11 @@ internal static class DebugCommand
         ];
     }
 
-    private static void Save(string path, IEnumerable<DebugBundleFile> parts)
+    private static byte[] Pack(IEnumerable<DebugBundleFile> parts)
     {
-        bool isCreated = false;
-        try
+        MemoryStream packed = new();
+        using (TarWriter archive = new(new GZipStream(packed, CompressionLevel.Optimal)))
         {
-            using FileStream file = new(path, FileMode.CreateNew, FileAccess.Write);
-            isCreated = true;
-            using TarWriter archive = new(new GZipStream(file, CompressionLevel.Optimal));
             foreach (DebugBundleFile part in parts.Where(part => part.Reply.Body is not null))
             {
                 archive.WriteEntry(new PaxTarEntry(TarEntryType.RegularFile, $"raftstore-debug/{part.Name}")
@@ -116,6 +125,19 @@ internal static class DebugCommand
                     Mode = OwnerOnly,
                 });
             }
+        }
+
+        return packed.ToArray();
+    }
+
+    private static void Save(string path, byte[] archive)
+    {
+        bool isCreated = false;
+        try
+        {
+            using FileStream file = new(path, FileMode.CreateNew, FileAccess.Write);
+            isCreated = true;
+            file.Write(archive);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {

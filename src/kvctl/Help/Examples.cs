@@ -160,6 +160,9 @@ internal static class Examples
         # Back up the store
         kvctl snapshot save backup.snap
 
+        # Write the backup to standard output, for a pipe or for kubectl exec
+        kvctl snapshot save -
+
         # Check a backup
         kvctl snapshot inspect backup.snap
 

@@ -12,7 +12,7 @@ internal static class PutCommand
     {
         var key = new TextArgument("KEY", "The key.");
         var value = new OptionalArgument("VALUE", "The value. - reads it from standard input, byte for byte.");
-        var file = new TextOption("--file", "FILE", "Read the value from this file, byte for byte.", "-f");
+        var file = new TextOption("--file", "FILE", "Read the value from this file, byte for byte. - is standard input.", "-f");
         var ifRevision = new Option<long?>(
             "--if-revision")
         { Description = "Only if this revision was the last to change the key; 0: only if the key does not exist.", HelpName = "N" };
@@ -32,7 +32,7 @@ internal static class PutCommand
             string? text = value.GetValue(session);
             byte[] bytes = (text, file.GetValue(session)) switch
             {
-                (null, { } path) => await InputFile.ReadAsync("the value", "--file", path, cancellationToken),
+                (null, { } path) => await InputFile.ReadAsync("the value", "--file", path, session.Io.Input, cancellationToken),
                 ("-", null) => await InputFile.ReadAsync("the value", session.Io.Input, cancellationToken),
                 ({ } given, null) => Session.Utf8Bytes("value", given),
                 (null, null) => throw new UsageException("VALUE is missing: - reads it from standard input, --file FILE from a file"),

@@ -22,8 +22,7 @@ internal static class TxnCommand
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string path = file.GetValue(session);
-            byte[] transaction = path == "-" ? await InputFile.ReadAsync("the transaction", session.Io.Input, cancellationToken)
-                : await InputFile.ReadAsync("the transaction", "FILE", path, cancellationToken);
+            byte[] transaction = await InputFile.ReadAsync("the transaction", "FILE", path, session.Io.Input, cancellationToken);
             CheckJson(path, transaction);
             (bool succeeded, ReadOnlyMemory<byte> response) = await session.Client.CommitJsonAsync(transaction, cancellationToken);
             session.Print(Encoding.UTF8.GetString(response.Span) + "\n");

@@ -1,5 +1,6 @@
 using System.Net.Http.Headers;
 using RaftStore.Kvctl.Terminal;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Sessions;
 
@@ -13,7 +14,7 @@ internal sealed class Credentials
         "Your user name. The password comes from KVCTL_PASSWORD, or from a prompt. See also kvctl login.");
 
     private readonly TextOption _tokenFile = new("--token-file", "FILE",
-        "A file with a bearer token. Default: KVCTL_TOKEN, else the saved login unless --cert is given.");
+        "A file with a bearer token, or - for standard input. Default: KVCTL_TOKEN, else the saved login unless --cert is given.");
 
     public void AddTo(RootCommand root) => root.AddRecursive(_user, _tokenFile);
 
@@ -27,7 +28,7 @@ internal sealed class Credentials
             return new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(pair)));
         }
 
-        string? token = parsed.GetValue(_tokenFile) is { } path ? ReadToken("--token-file", path)
+        string? token = parsed.GetValue(_tokenFile) is { } path ? ReadToken(io, "--token-file", path)
             : io.Variable(TokenVariable) is { } given ? given.Trim()
             : hasCertificate ? null : ContextFile.Read(io).TokenFor(endpoints);
         return token is null ? null : new AuthenticationHeaderValue("Bearer", token);
@@ -53,14 +54,15 @@ internal sealed class Credentials
         return password.Length > 0 ? password : throw new UsageException("the password is empty");
     }
 
-    /// <summary>Reads a bearer token from a file.</summary>
+    /// <summary>Reads a bearer token from a file, or from standard input for <c>-</c>.</summary>
     /// <param name="option">The option that names the file, for error messages.</param>
     /// <exception cref="UsageException">The file is empty, or cannot be read.</exception>
-    public static string ReadToken(string option, string path)
+    public static string ReadToken(CommandIo io, string option, string path)
     {
         try
         {
-            return File.ReadAllText(path).Trim() is { Length: > 0 } token ? token : throw new UsageException($"{option}: {path} is empty");
+            using StreamReader reader = StandardStreams.IsInput(path) ? new StreamReader(io.Input, leaveOpen: true) : File.OpenText(path);
+            return reader.ReadToEnd().Trim() is { Length: > 0 } token ? token : throw new UsageException($"{option}: {path} is empty");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

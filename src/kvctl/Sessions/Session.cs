@@ -19,6 +19,9 @@ internal sealed class Session : IDisposable
 
     private RaftStoreClient? _client;
 
+    /// <summary>True if standard output carries a file, so that results must go to standard error.</summary>
+    private bool _isOutputTaken;
+
     private readonly Lazy<SslClientAuthenticationOptions?> _tls;
     private readonly Lazy<AuthenticationHeaderValue?> _authorization;
 
@@ -175,8 +178,28 @@ internal sealed class Session : IDisposable
         ? throw new UsageException($"the {what} is not valid UTF-8")
         : Encoding.UTF8.GetBytes(text);
 
-    /// <summary>Writes text or JSON to standard output. Escapes control characters in text.</summary>
-    public void Print(string text) => Io.Write(IsJson ? text : TerminalEscaper.Terminal(text));
+    /// <summary>Opens standard output or a pipe that is named in place of a file. If it is standard output, results go to standard error from now on.</summary>
+    /// <inheritdoc cref="OutputPipe.OpenAsync"/>
+    public async Task<OutputPipe?> OpenPipeAsync(string path, CancellationToken cancellationToken)
+    {
+        OutputPipe? pipe = await OutputPipe.OpenAsync(Io, path, cancellationToken);
+        _isOutputTaken = pipe is { IsStandardOutput: true };
+        return pipe;
+    }
+
+    /// <summary>Writes text or JSON to standard output, unless that carries a file. Escapes control characters in text.</summary>
+    public void Print(string text)
+    {
+        string safe = IsJson ? text : TerminalEscaper.Terminal(text);
+        if (_isOutputTaken)
+        {
+            Io.Error.Write(safe);
+        }
+        else
+        {
+            Io.Write(safe);
+        }
+    }
 
     /// <summary>Writes a result to standard output: as a line of JSON with <c>-o json</c>, and otherwise as <paramref name="text"/>.</summary>
     public void Print<T>(T result, JsonTypeInfo<T> type, string text) => Print(IsJson ? Json.Line(result, type) : text);

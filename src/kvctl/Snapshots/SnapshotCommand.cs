@@ -7,7 +7,8 @@ internal static class SnapshotCommand
 {
     private const string DefaultName = "n1";
 
-    private const string Kinds = "A snapshot of RaftStore, or of etcd 3.4 or 3.5. A zip or gzip file is first unpacked into TMPDIR.";
+    private const string Kinds =
+        "A snapshot of RaftStore or of etcd, or - for standard input. A stream is first copied into TMPDIR, and a zip or gzip file is unpacked there.";
 
     /// <summary>The server's default peer address.</summary>
     private const string DefaultPeer = "127.0.0.1:7500";
@@ -34,7 +35,8 @@ internal static class SnapshotCommand
 
     private static Command CreateSave()
     {
-        var file = new TextArgument("FILE", "The file to write. An older one is replaced only after the new one is complete and verified.");
+        var file = new TextArgument("FILE",
+            "The file to write, or - for standard output. An older file is replaced only after the new one is complete and verified.");
         var command = new Command("save", "Saves the whole store, as of one revision. --timeout limits how long a node may be silent.") { file };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
             SnapshotSaveCommand.RunAsync(session, file.GetValue(session), cancellationToken));
@@ -48,7 +50,7 @@ internal static class SnapshotCommand
             "Checks every byte of a snapshot and shows what it holds. Exits with 6 if it is damaged, and says where.") { file };
         FlagOption skipsHash = AddSkipHashCheck(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
-            Task.FromResult(SnapshotFiles.Inspect(session, file.GetValue(session), skipsHash.GetValue(session), cancellationToken)));
+            SnapshotFiles.InspectAsync(session, file.GetValue(session), skipsHash.GetValue(session), cancellationToken));
         return command;
     }
 
@@ -60,8 +62,8 @@ internal static class SnapshotCommand
             + "--data DIR") { file };
         Func<ParseResult, RestoreTarget> target = AddRestoreOptions(command);
         FlagOption skipsHash = AddSkipHashCheck(command);
-        command.SetAction(isWrite: false, (session, cancellationToken) => Task.FromResult(
-            SnapshotFiles.Restore(session, file.GetValue(session), skipsHash.GetValue(session), target(session.Parsed), cancellationToken)));
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
+            SnapshotFiles.RestoreAsync(session, file.GetValue(session), skipsHash.GetValue(session), target(session.Parsed), cancellationToken));
         return command;
     }
 

@@ -28,8 +28,8 @@ internal static class SnapshotFiles
         + "required client certificates, start each node with --tls-cert, --tls-key, --tls-client-ca and --tls-client-auth required";
 
     /// <param name="skipsHash">True to accept a file of etcd without a matching SHA-256.</param>
-    public static int Inspect(Session session, string file, bool skipsHash, CancellationToken cancellationToken) =>
-        WithFile(session, file, (files, path, progress) =>
+    public static Task<int> InspectAsync(Session session, string file, bool skipsHash, CancellationToken cancellationToken) =>
+        WithFileAsync(session, file, destination: null, (files, path, progress) =>
         {
             EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: true, skipsHash, progress) : null;
             if (etcd is { Origin: null })
@@ -46,11 +46,11 @@ internal static class SnapshotFiles
             return ExitCode.Ok;
         }, cancellationToken);
 
-    /// <inheritdoc cref="Inspect"/>
-    public static int Restore(Session session, string file, bool skipsHash, RestoreTarget target, CancellationToken cancellationToken)
+    /// <inheritdoc cref="InspectAsync"/>
+    public static Task<int> RestoreAsync(Session session, string file, bool skipsHash, RestoreTarget target, CancellationToken cancellationToken)
     {
         Check(target);
-        return WithFile(session, file, (files, path, progress) =>
+        return WithFileAsync(session, file, target.Data, (files, path, progress) =>
         {
             EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: false, skipsHash, progress) : null;
             BackupFile? backup = etcd is null ? Read(files, path, reader => BackupFile.Check(reader, path, progress)) : etcd.Origin;
@@ -130,25 +130,25 @@ internal static class SnapshotFiles
         };
     }
 
-    /// <summary>Passes the file's path to <c>run</c>, or that of its unpacked contents, and turns errors into exit codes.</summary>
-    private static int WithFile(Session session, string file, Func<IFileSystem, string, Action<int>, int> run, CancellationToken cancellationToken)
+    /// <summary>Passes the file's path to <c>run</c>, or that of a copy that can be read in any order, and turns errors into exit codes.</summary>
+    /// <param name="destination">See <see cref="TemporaryFile.Create"/>.</param>
+    private static async Task<int> WithFileAsync(
+        Session session, string file, string? destination, Func<IFileSystem, string, Action<int>, int> run, CancellationToken cancellationToken)
     {
-        // Reject special files, because reading a pipe would block until another process writes to it.
-        if (FileSystems.IsSpecialFile(file))
-        {
-            throw new UsageException($"'{file}' is a device or a pipe; name a file");
-        }
-
+        await using FileStream? copy = await CopyIfStreamAsync(session, file, destination, cancellationToken);
+        string path = copy is null ? file : TemporaryFile.PathOf(copy);
         try
         {
-            (IFileSystem files, Action<int> progress) = (LocalDisk.Open(), Progress(session, cancellationToken));
-            using CompressedFile? unpacked = CompressedFile.Unpack(files, file, progress);
-            return run(files, unpacked?.Path ?? file, progress);
+            IFileSystem files = LocalDisk.Open();
+            Action<int> progress = Progress(session, cancellationToken);
+            await using FileStream? unpacked = CompressedFile.Unpack(files, path, destination, progress);
+            return run(files, unpacked is null ? path : TemporaryFile.PathOf(unpacked), progress);
         }
         catch (DataDirectoryException damaged)
         {
+            string name = StandardStreams.IsInput(file) ? "standard input" : file;
             string offset = damaged.OffsetBytes < 0 ? "" : $", offset {damaged.OffsetBytes}";
-            session.Note($"{file}{(damaged.Path == file ? "" : " (unpacked)")}{offset}: {damaged.Finding}");
+            session.Note($"{name}{(damaged.Path == path ? "" : " (unpacked)")}{offset}: {damaged.Finding}");
             return ExitCode.CheckFailed;
         }
         catch (StorageIoException failure) when (failure.Path == file && (failure.Operation == "open" || Directory.Exists(file)))
@@ -160,6 +160,29 @@ internal static class SnapshotFiles
             session.Note(failure.Message);
             return ExitCode.Unavailable;
         }
+    }
+
+    /// <summary>Copies standard input or a pipe to a temporary file; null for any other file.</summary>
+    /// <exception cref="UsageException">The input is a terminal or a device, or cannot be copied.</exception>
+    private static async Task<FileStream?> CopyIfStreamAsync(Session session, string file, string? destination, CancellationToken cancellationToken)
+    {
+        bool isStandardInput = StandardStreams.IsInput(file);
+        if (isStandardInput && session.Io.IsInputTerminal)
+        {
+            throw new UsageException("standard input is a terminal; redirect it, or name a file. With kubectl exec or docker exec, use -i without -t");
+        }
+
+        if (isStandardInput || Inode.At(file) is { IsPipe: true })
+        {
+            return await SeekableInput.OpenAsync(file, session.Io.Input, destination, cancellationToken);
+        }
+
+        if (FileSystems.IsSpecialFile(file))
+        {
+            throw new UsageException($"'{file}' is a device or a socket; name a file, a pipe, or - for standard input");
+        }
+
+        return null;
     }
 
     /// <exception cref="UsageException">An option is not valid.</exception>

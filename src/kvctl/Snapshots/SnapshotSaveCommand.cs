@@ -1,3 +1,4 @@
+using RaftStore.Backup;
 using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -6,10 +7,51 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Snapshots;
 
-/// <summary><c>kvctl snapshot save</c>: downloads to a temporary file, verifies and syncs it, then renames it.</summary>
+/// <summary><c>kvctl snapshot save</c>.</summary>
 internal static class SnapshotSaveCommand
 {
     public static async Task<int> RunAsync(Session session, string file, CancellationToken cancellationToken)
+    {
+        await using OutputPipe? pipe = await session.OpenPipeAsync(file, cancellationToken);
+        try
+        {
+            if (pipe is null)
+            {
+                await SaveAsync(session, file, cancellationToken);
+            }
+            else
+            {
+                await StreamAsync(session, file, pipe, cancellationToken);
+            }
+
+            return ExitCode.Ok;
+        }
+        catch (DataDirectoryException damaged)
+        {
+            string consequence = pipe is null ? "was discarded" : $"what was written to {pipe.Name} cannot be restored";
+            session.Note($"the snapshot arrived damaged, and {consequence}: offset {damaged.OffsetBytes}: {damaged.Finding}");
+            return ExitCode.CheckFailed;
+        }
+        catch (Exception failure) when (failure is StorageIoException or IOException)
+        {
+            session.Note($"the snapshot could not be saved: {failure.Message}");
+            return ExitCode.Unavailable;
+        }
+    }
+
+    /// <summary>Passes the snapshot on as it arrives. That needs no disk and little memory, so it also works in a node's own container.</summary>
+    private static async Task StreamAsync(Session session, string file, OutputPipe pipe, CancellationToken cancellationToken)
+    {
+        await using CheckedSnapshotStream target = new(pipe, pipe.Name);
+        SnapshotResult received = await session.Client.Maintenance.SnapshotAsync(
+            target, session.Consistency, new DownloadProgress(session, written: null), cancellationToken);
+        await target.CompleteAsync(cancellationToken);
+        session.Print(new(file, received.Revision, received.LengthBytes), SnapshotJson.Default.StreamedSnapshotOutput,
+            $"saved revision {received.Revision} to {pipe.Name}: {received.LengthBytes} bytes, checksum verified\n");
+    }
+
+    /// <summary>Downloads to a temporary file, verifies and syncs it, then renames it.</summary>
+    private static async Task SaveAsync(Session session, string file, CancellationToken cancellationToken)
     {
         string path = Find(file);
 
@@ -25,18 +67,6 @@ internal static class SnapshotSaveCommand
             await target.FlushAsync(cancellationToken);
             BackupFile backup = Publish(files, written, temporary, path, received);
             Print(session, file, backup);
-            return ExitCode.Ok;
-        }
-        catch (DataDirectoryException damaged)
-        {
-            session.Note(
-                $"the snapshot arrived damaged, and was discarded: offset {damaged.OffsetBytes.ToString()}: {damaged.Finding}");
-            return ExitCode.CheckFailed;
-        }
-        catch (Exception failure) when (failure is StorageIoException or IOException)
-        {
-            session.Note($"the snapshot could not be saved: {failure.Message}");
-            return ExitCode.Unavailable;
         }
         finally
         {
@@ -47,11 +77,6 @@ internal static class SnapshotSaveCommand
     /// <summary>The file to replace. A symbolic link is resolved to its target, so that the link itself is preserved.</summary>
     private static string Find(string file)
     {
-        if (file == "-")
-        {
-            throw new UsageException("a snapshot is saved to a file, not to the standard output; name the file to write");
-        }
-
         if (Directory.Exists(file))
         {
             throw new UsageException($"'{file}' is a directory; name the file to write");
@@ -59,7 +84,7 @@ internal static class SnapshotSaveCommand
 
         if (FileSystems.IsSpecialFile(file))
         {
-            throw new UsageException($"'{file}' is a device or a pipe; name the file to write");
+            throw new UsageException($"'{file}' is a device or a socket; name a file, a pipe, or - for standard output");
         }
 
         try
@@ -107,7 +132,7 @@ internal static class SnapshotSaveCommand
             + $"{backup.Metadata.LengthBytes} bytes, verified\n");
 
     /// <summary>Prints progress, and syncs the file as it grows. Syncing the whole file at the end would stall any node that uses the same disk.</summary>
-    private sealed class DownloadProgress(Session session, IFile written) : IProgress<long>
+    private sealed class DownloadProgress(Session session, IFile? written) : IProgress<long>
     {
         private const int MaxUnsyncedBytes = 2 << 20;
 
@@ -118,7 +143,7 @@ internal static class SnapshotSaveCommand
         {
             if (value - _syncedBytes >= MaxUnsyncedBytes)
             {
-                written.DataSync();
+                written?.DataSync();
                 _syncedBytes = value;
             }
 

@@ -29,6 +29,9 @@ internal sealed record CommandIo
     /// <summary>Reads an environment variable.</summary>
     public Func<string, string?> Environment { get; init; } = _ => null;
 
+    /// <summary>Whether the input comes from a terminal.</summary>
+    public bool IsInputTerminal => ReadSecret is not null;
+
     /// <summary>The width at which to wrap standard output. Only a terminal has a limit.</summary>
     public int WrapWidth => IsOutputTerminal ? TerminalWidth() : int.MaxValue;
 

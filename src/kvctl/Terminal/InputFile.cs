@@ -1,3 +1,5 @@
+using RaftStore.Storage.Files;
+
 namespace RaftStore.Kvctl.Terminal;
 
 /// <summary>Reads a value or a transaction from a file or from standard input, byte for byte.</summary>
@@ -6,12 +8,17 @@ internal static class InputFile
     /// <summary>The largest value size that a server can be configured to accept.</summary>
     private const int MaxBytes = 16 * 1024 * 1024;
 
-    /// <summary>Reads a whole file.</summary>
+    /// <summary>Reads a whole file, or standard input for <c>-</c>.</summary>
     /// <param name="what">The name for the file's content in error messages, such as <c>the value</c>.</param>
     /// <param name="option">The option or argument that names the file.</param>
     /// <exception cref="UsageException">The file cannot be read, or is too long.</exception>
-    public static async Task<byte[]> ReadAsync(string what, string option, string path, CancellationToken cancellationToken)
+    public static async Task<byte[]> ReadAsync(string what, string option, string path, Stream standardInput, CancellationToken cancellationToken)
     {
+        if (StandardStreams.IsInput(path))
+        {
+            return await ReadAsync(what, standardInput, cancellationToken);
+        }
+
         try
         {
             await using FileStream file = new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);

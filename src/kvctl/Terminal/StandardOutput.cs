@@ -43,12 +43,15 @@ internal sealed partial class StandardOutput() : SequentialStream(FileAccess.Wri
     private static partial nint WriteFile(int file, ReadOnlySpan<byte> bytes, nuint count);
 }
 
-/// <summary>The standard output cannot be written.</summary>
-/// <param name="error">The errno.</param>
-internal sealed class OutputException(int error) : Exception($"cannot write the output: {new Win32Exception(error).Message}")
+/// <summary>The standard output, or an <see cref="OutputPipe"/>, cannot be written.</summary>
+internal sealed class OutputException(string message) : Exception(message)
 {
     private const int BrokenPipe = 32;
 
+    /// <param name="error">The errno.</param>
+    public OutputException(int error)
+        : this($"cannot write the output: {new Win32Exception(error).Message}") => IsBrokenPipe = error == BrokenPipe;
+
     /// <summary>True if the reader has closed the pipe, which is not an error.</summary>
-    public bool IsBrokenPipe => error == BrokenPipe;
+    public bool IsBrokenPipe { get; }
 }

@@ -60,6 +60,9 @@ public sealed class MemberCommandTests
     [InlineData("a b e", 3, "")]
     [InlineData("a b typo", 3, "")]
     [InlineData("a", 3, "")]
+    [InlineData("a --force", 0, "5 2 4 3?force=true")]
+    [InlineData("a b --force", 0, "5 4 3")]
+    [InlineData("e --force", 3, "")]
     public async Task Retain_NamedMembers_RemovesTheOthersOnlyIfThatIsSafe(string names, int code, string removedIds)
     {
         const string Five = """

@@ -95,6 +95,17 @@ public sealed class CheckCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task Check_ReportToStandardOutput_PrintsTheSummaryToStandardError()
+    {
+        using FaultyStore store = new(_ => false);
+
+        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--report", "-"]);
+
+        ran.AssertReports(0, "Report: -\n");
+        Assert.EndsWith("</html>", ran.Text.TrimEnd());
+    }
+
+    [Fact]
     public async Task Check_CorrectStore_ExitsWith0AndDeletesItsKeys()
     {
         using FaultyStore store = new(_ => false);

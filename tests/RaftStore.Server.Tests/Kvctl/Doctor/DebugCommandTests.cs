@@ -53,6 +53,17 @@ public sealed class DebugCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task Bundle_ToStandardOutput_LeavesItToTheArchive()
+    {
+        Shell.Ran ran = await _cluster.RunAsync("debug", "bundle", "-");
+
+        ran.AssertReports(0, "saved the diagnostics of 3 members to standard output\n");
+        Assert.DoesNotContain("saved the diagnostics", ran.Text);
+        await File.WriteAllBytesAsync(_path, ran.Output);
+        Assert.Contains("raftstore-debug/manifest.json", Tarball.ReadTexts(_path).Keys);
+    }
+
+    [Fact]
     public async Task Bundle_FileExists_IsNotOverwritten()
     {
         await File.WriteAllTextAsync(_path, "mine");

@@ -1,5 +1,6 @@
 using System.Text;
 using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Migration;
@@ -76,20 +77,18 @@ public sealed class ImportInputTests
         Assert.Equal("é", file.Root[0].GetString());
     }
 
-    [Theory]
-    [InlineData(100_000, false)]
-    [InlineData(99_999, true)]
-    public async Task SeekableInput_Pipe_GoesToAFileAboveTheLimit(int maxMemoryBytes, bool isFile)
+    [Fact]
+    public async Task SeekableInput_StandardInput_IsCopiedToAFileWithoutAName()
     {
         byte[] bytes = new byte[100_000];
         new Random(1).NextBytes(bytes);
 
-        await using Stream copy = await SeekableInput.CopyAsync(new MemoryStream(bytes), maxMemoryBytes, CancellationToken.None);
+        await using FileStream copy = await SeekableInput.OpenAsync("-", new MemoryStream(bytes), destination: null, CancellationToken.None);
 
         MemoryStream read = new();
         await copy.CopyToAsync(read);
         Assert.Equal(bytes, read.ToArray());
-        Assert.Equal(isFile, copy is FileStream file && !File.Exists(file.Name));
+        Assert.False(File.Exists(copy.Name));
     }
 
     private static async Task AssertRefusedAsync(string latin1, string[] args, string message)

@@ -1,7 +1,9 @@
+using System.IO.Compression;
 using System.Runtime.Versioning;
 using System.Text;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Kvctl.Tests.Fakes;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
@@ -140,30 +142,122 @@ public sealed class SnapshotCommandTests : IDisposable
 
     // Defect: as root, "snapshot save /dev/full" replaced the device. A link to one makes this test harmless if it fails.
     [Fact]
-    public async Task Save_DeviceOrPipe_IsRefusedUnchanged()
+    public async Task Save_Device_IsRefusedUnchanged()
     {
-        string pipe = Path.Combine(_directory.FullName, "pipe");
-        string device = Path.Combine(_directory.FullName, "device");
-        using (var made = System.Diagnostics.Process.Start("mkfifo", pipe))
-        {
-            await made.WaitForExitAsync();
-        }
-
-        System.IO.File.CreateSymbolicLink(device, "/dev/null");
+        System.IO.File.CreateSymbolicLink(File, "/dev/zero");
         using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
-        foreach (string file in new[] { pipe, device })
-        {
-            Shell.Ran saved = await Shell.RunAsync(server, "snapshot", "save", file);
-            Shell.Ran inspected = await Offline("snapshot", "inspect", file);
 
-            Assert.Equal((2, 2), (saved.Code, inspected.Code));
-            Assert.Contains($"'{file}' is a device or a pipe", saved.Error);
-            Assert.Contains($"'{file}' is a device or a pipe", inspected.Error);
+        Shell.Ran saved = await Shell.RunAsync(server, "snapshot", "save", File);
+        Shell.Ran inspected = await Offline("snapshot", "inspect", File);
+
+        saved.AssertReports(2, $"'{File}' is a device");
+        inspected.AssertReports(2, $"'{File}' is a device");
+        Assert.Empty(server.Requests);
+        Assert.Equal("/dev/zero", Assert.Single(_directory.GetFiles()).LinkTarget);
+    }
+
+    // An image without tar has no other way out (kanisterio/kanister issue 1839).
+    [Theory]
+    [InlineData("-", "text", "saved revision 3 to standard output: ")]
+    [InlineData("/dev/stdout", "json", """{"file":"/dev/stdout","revision":3,"fileBytes":""")]
+    [InlineData("/proc/self/fd/1", "text", "saved revision 3 to standard output: ")]
+    public async Task Save_StandardOutput_GetsOnlyTheSnapshot(string file, string format, string said)
+    {
+        using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
+
+        Shell.Ran ran = await Shell.RunAsync(
+            ["snapshot", "save", file, "-o", format, "--token-file", "-", "--endpoints", $"{server.Endpoint}", "--timeout", "80s"], "secret\n"u8.ToArray());
+
+        ran.AssertReports(0, said);
+        Assert.Equal(Snapshot(), ran.Output);
+        Assert.Equal("Bearer secret", Assert.Single(server.Requests).Headers["Authorization"]);
+    }
+
+    [Fact]
+    public async Task Save_StreamThatIsCutOrDamaged_FailsAndCannotBeRestored()
+    {
+        byte[] whole = Snapshot();
+        Reply complete = Reply.Binary(whole, "RaftStore-Revision: 3");
+        List<(Reply Reply, int Code)> cases = [(complete.CutAt(complete.Bytes.Length - 1), 4), (Reply.Binary(whole[..10], "RaftStore-Revision: 3"), 6)];
+        foreach (int place in new[] { 0, whole.Length / 2, whole.Length - 50, whole.Length - 1 })
+        {
+            byte[] damaged = [.. whole];
+            damaged[place] ^= 1;
+            cases.Add((Reply.Binary(damaged, "RaftStore-Revision: 3"), 6));
         }
 
-        Assert.Empty(server.Requests);
-        Assert.Equal("/dev/null", new FileInfo(device).LinkTarget);
-        Assert.Equal(2, _directory.GetFiles().Length);
+        foreach ((Reply reply, int code) in cases)
+        {
+            using var server = new ScriptedServer(_ => reply);
+
+            Shell.Ran saved = await Shell.RunAsync(server, "snapshot", "save", "-");
+            Shell.Ran restored = await Shell.RunAsync(["snapshot", "restore", "-", "--data", Data], saved.Output);
+
+            Assert.Equal(code, saved.Code);
+            restored.AssertReports(6, "standard input, offset ");
+            Assert.Empty(_directory.GetFileSystemInfos());
+        }
+    }
+
+    [Fact]
+    public async Task Save_ReaderOfThePipeLeaves_IsAnError()
+    {
+        using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
+        StringWriter errors = new();
+        CommandIo io = new() { Input = Stream.Null, Output = new BrokenPipe(), Error = errors };
+
+        int code = await CommandRunner.RunAsync(["snapshot", "save", "-", "--endpoints", $"{server.Endpoint}", "--timeout", "80s"], io);
+
+        Assert.Equal(4, code);
+        Assert.Contains("what was written to standard output is incomplete", errors.ToString());
+    }
+
+    [Theory]
+    [InlineData("snapshot save -")]
+    [InlineData("snapshot inspect -")]
+    [InlineData("snapshot restore - --data nowhere")]
+    [InlineData("debug bundle -")]
+    [InlineData("check --report -")]
+    public async Task StandardStream_OnATerminal_IsRefused(string line)
+    {
+        StringWriter errors = new();
+        MemoryStream output = new();
+        CommandIo io = new() { Input = Stream.Null, Output = output, Error = errors, IsOutputTerminal = true, ReadSecret = () => "" };
+
+        int code = await CommandRunner.RunAsync(line.Split(' '), io);
+
+        Assert.Equal((2, 0), (code, output.Length));
+        Assert.Contains("is a terminal", errors.ToString());
+    }
+
+    [Fact]
+    public async Task SaveAndRestore_ThroughANamedPipe_CreateACluster()
+    {
+        await ProgramResult.RunAsync("mkfifo", File);
+        using var server = new ScriptedServer(Reply.Binary(Snapshot(), "RaftStore-Revision: 3"));
+
+        Shell.Ran[] ran = await Task.WhenAll(Shell.RunAsync(server, "snapshot", "save", File), Offline("snapshot", "restore", File, "--data", Data));
+
+        Assert.All(ran, one => one.AssertOk());
+        Assert.StartsWith($"saved revision 3 to {File}: ", ran[0].Text);
+        Assert.StartsWith("restored revision 3 of cluster 00000000000000ab: 2 keys\n", ran[1].Text);
+    }
+
+    // As in a container with a read-only root file system. The variable needs a process of its own.
+    [Fact]
+    public async Task InspectAndRestore_GzipOnStandardInputWithoutATemporaryDirectory_Work()
+    {
+        await using (GZipStream packed = new(System.IO.File.Create(File), CompressionLevel.Fastest))
+        {
+            await packed.WriteAsync(Snapshot());
+        }
+
+        string kvctl = $"cat '{File}' | TMPDIR=/proc '{ServerProgram.DotnetPath}' '{ServerProgram.KvctlPath}' snapshot";
+        ProgramResult ran = await ProgramResult.RunAsync("sh", "-c", $"{kvctl} inspect - && {kvctl} restore /dev/stdin --data '{Data}'");
+
+        Assert.True(ran.Code == 0, ran.Printed);
+        Assert.Contains("every checksum matches\nrestored revision 3", ran.Output);
+        Assert.Equal(["backup.snap", "data"], _directory.GetFileSystemInfos().Select(entry => entry.Name).Order());
     }
 
     [Fact]
@@ -251,7 +345,7 @@ public sealed class SnapshotCommandTests : IDisposable
 
     [Theory]
     [InlineData("snapshot save")]
-    [InlineData("snapshot save -", "standard output")]
+    [InlineData("backup restore - --data y", "kvctl snapshot restore -")]
     [InlineData("snapshot inspect no-such-file", "no-such-file")]
     [InlineData("snapshot restore x", "--data")]
     [InlineData("snapshot restore x --data y --name -n", "-n")]
@@ -286,5 +380,10 @@ public sealed class SnapshotCommandTests : IDisposable
         store.Current.WriteSnapshot(encoder);
         encoder.Complete();
         return bytes.ToArray();
+    }
+
+    private sealed class BrokenPipe : MemoryStream
+    {
+        public override void Write(ReadOnlySpan<byte> buffer) => throw new OutputException(error: 32);
     }
 }

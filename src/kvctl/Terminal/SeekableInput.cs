@@ -1,0 +1,65 @@
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Kvctl.Terminal;
+
+/// <summary>Opens a file, a pipe or standard input so that it can be read twice. An import or a restore checks all of its input before it writes.</summary>
+internal static class SeekableInput
+{
+    /// <summary>Opens a file, or copies a stream to a <see cref="TemporaryFile"/>.</summary>
+    /// <param name="path">The file, or <c>-</c> for standard input.</param>
+    /// <param name="destination">See <see cref="TemporaryFile.Create"/>.</param>
+    /// <exception cref="UsageException">The file cannot be read, or cannot be copied.</exception>
+    public static async Task<FileStream> OpenAsync(string path, Stream standardInput, string? destination, CancellationToken cancellationToken)
+    {
+        if (StandardStreams.IsInput(path))
+        {
+            return await CopyAsync(standardInput, destination, cancellationToken);
+        }
+
+        // Opening a pipe waits for its writer.
+        FileStream file = await Task.Run(() => Open(path), cancellationToken).WaitAsync(cancellationToken);
+        if (file.CanSeek)
+        {
+            return file;
+        }
+
+        await using (file)
+        {
+            return await CopyAsync(new InterruptibleInput(file), destination, cancellationToken);
+        }
+    }
+
+    private static async Task<FileStream> CopyAsync(Stream input, string? destination, CancellationToken cancellationToken)
+    {
+        FileStream? unfinished = null;
+        try
+        {
+            FileStream copy = TemporaryFile.Create(destination);
+            unfinished = copy;
+            await input.CopyToAsync(copy, bufferSize: 64 << 10, cancellationToken);
+            copy.Position = 0;
+            unfinished = null;
+            return copy;
+        }
+        catch (IOException e)
+        {
+            throw new UsageException($"the input cannot be copied to be checked: {e.Message.TrimEnd('.')}. Give a FILE, or set TMPDIR");
+        }
+        finally
+        {
+            unfinished?.Dispose();
+        }
+    }
+
+    private static FileStream Open(string path)
+    {
+        try
+        {
+            return new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            throw new UsageException($"FILE '{path}' cannot be read: {FileErrors.Of(path, e)}");
+        }
+    }
+}
