@@ -10,6 +10,7 @@ items:
   - { name: "Users, roles and tokens", href: ../users.md }
   - { name: Install on Debian, href: ../install.md }
   - { name: Run on Kubernetes, href: ../kubernetes.md }
+  - { name: Enlarge the volumes on Kubernetes, href: ../kubernetes-volumes.md }
   - { name: Move in from etcd, href: ../from-etcd.md }
   - { name: Move in from Consul, href: ../from-consul.md }
 - name: Concepts

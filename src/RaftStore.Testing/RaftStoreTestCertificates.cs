@@ -68,6 +68,17 @@ public sealed class RaftStoreTestCertificates : IDisposable
         return paths;
     }
 
+    /// <summary>Issues a certificate with any subject, which may be empty.</summary>
+    /// <returns>The certificate with its private key.</returns>
+    internal X509Certificate2 IssueWithSubject(string subject, params string[] hosts)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new(subject, key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(HostNames(hosts));
+        using X509Certificate2 certificate = Sign(request, InDays(-1), InDays(ValidDays));
+        return certificate.CopyWithPrivateKey(key);
+    }
+
     /// <summary>The TLS options of a client that trusts this CA, and presents a new certificate of a user.</summary>
     internal SslClientAuthenticationOptions ClientOptions(string user)
     {

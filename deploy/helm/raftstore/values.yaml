@@ -42,7 +42,7 @@ resources:
   limits:
     memory: 1Gi
 
-# Kubernetes does not allow changes to these values after the installation.
+# To change these values after the installation, see docs/kubernetes-volumes.md.
 persistence:
   # At least three times the store, plus 1 GiB.
   size: 8Gi
@@ -98,6 +98,18 @@ service:
   type: ClusterIP
   annotations: {}
 
+# Limits who can reach the pods, and what the pods can reach. The members can always reach each other and DNS.
+networkPolicy:
+  enabled: false
+  # Who may use the client port and the metrics port, as in "from" of a NetworkPolicy. Default: all pods of this namespace. An empty list admits nobody.
+  clients:
+    - podSelector: {}
+  metrics:
+    - podSelector: {}
+  # More rules of a NetworkPolicy: for S3, a collector of traces, or extra containers.
+  extraIngress: []
+  extraEgress: []
+
 # Needs the Prometheus operator.
 serviceMonitor:
   enabled: false
@@ -114,6 +126,13 @@ allowedHosts: []
 # More flags and variables for the server, such as --log-format=json. See docs/reference/flags.md.
 extraArgs: []
 extraEnv: []
+
+# More containers and volumes for the voters and the read replicas, as in a pod's spec. The init containers run before a restore.
+extraContainers: []
+extraInitContainers: []
+extraVolumes: []
+# More mounts for the server's container and the restore.
+extraVolumeMounts: []
 
 # An existing service account. backup.roleArn needs one.
 serviceAccountName: ""

@@ -79,7 +79,8 @@ internal sealed class JoinClient(ServerSettings settings, ulong instance, Func<I
                 throw new DataDirectoryException(settings.DataPath, -1, $"the cluster refuses to add {settings.Name}: {reason.TrimEnd('.')} (says {url})");
             }
 
-            Note($"{url}: {reason}{(status == HttpStatusCode.Unauthorized ? " Give this node --join-token-file." : "")}");
+            const string Remedy = " Give this node --join-token-file, or add a user without a password for its certificate: see docs/users.md.";
+            Note($"{url}: {reason}{(status == HttpStatusCode.Unauthorized ? Remedy : "")}");
         }
         catch (Exception exception) when (exception is HttpRequestException or SocketException or JsonException or FormatException
             || (exception is OperationCanceledException && !_stop.IsCancellationRequested))

@@ -17,7 +17,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     /// <summary>The maximum number of cached tokens.</summary>
     private const int MaxKnown = 10_000;
 
-    private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
+    private readonly ConditionalWeakTable<X509Certificate2, CertificateNames> _names = [];
 
     /// <summary>The callers of recent tokens, which saves hashing them. Their credentials are still checked at each use.</summary>
     private readonly ConcurrentDictionary<string, ValidatedToken> _known = new(StringComparer.Ordinal);
@@ -60,8 +60,16 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         : new((anonymous, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
 
     /// <summary>Returns the user named in a client certificate, or <paramref name="anonymous"/> if there is no such user.</summary>
-    public Caller Identify(Caller anonymous, AuthView rules, X509Certificate2? certificate) =>
-        NameIn(certificate) is { } name ? CallerOf(rules.FindUser(name), anonymous) with { SecretRevision = Credential.NoSecret } : anonymous;
+    public Caller Identify(Caller anonymous, AuthView rules, X509Certificate2? certificate)
+    {
+        if (certificate is null)
+        {
+            return anonymous;
+        }
+
+        AuthAccount? user = UserNamedIn(_names.GetValue(certificate, NamesIn), rules);
+        return user is null ? anonymous : CallerOf(user, anonymous) with { SecretRevision = Credential.NoSecret };
+    }
 
     /// <summary>Checks a token, with or without the Bearer prefix.</summary>
     /// <param name="extendsLogin">True to extend a login token's expiry to <c>--login-ttl</c> from now, as etcd does.</param>
@@ -178,18 +186,35 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
     private bool IsValid(in Caller caller, AuthView? rules) => rules?.IsValid(caller.CredentialOn(host.Replica?.View), NowMs) == true;
 
-    /// <summary>The common name in a certificate; null if there is none.</summary>
-    private string? NameIn(X509Certificate2? certificate)
+    /// <summary>The user with the common name. Without a common name, the first DNS name that belongs to a user without a password.</summary>
+    /// <remarks>A CA that issues certificates to services may give one the DNS name <c>admin</c>, which must not make it the person of that name. A wildcard
+    /// is not expanded, so it cannot choose among users.</remarks>
+    private static AuthAccount? UserNamedIn(CertificateNames names, AuthView rules)
     {
-        if (certificate is null)
+        if (names.CommonName.Length > 0)
         {
-            return null;
+            return rules.FindUser(names.CommonName);
         }
 
-        string name = _names.GetValue(certificate, static presented => presented.SubjectName.EnumerateRelativeDistinguishedNames()
-            .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonNameOid)?.GetSingleElementValue() ?? "");
-        return name.Length > 0 ? name : null;
+        return names.DnsNames.Select(rules.FindUser).FirstOrDefault(user => user is { Secret.Length: 0 });
     }
+
+    private static CertificateNames NamesIn(X509Certificate2 certificate)
+    {
+        string? commonName = certificate.SubjectName.EnumerateRelativeDistinguishedNames()
+            .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonNameOid)?.GetSingleElementValue();
+        if (!string.IsNullOrEmpty(commonName))
+        {
+            return new CertificateNames(commonName, []);
+        }
+
+        IEnumerable<string> dnsNames = certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().SelectMany(names => names.EnumerateDnsNames());
+        return new CertificateNames("", [.. dnsNames]);
+    }
+
+    /// <param name="CommonName">Empty if the certificate has none.</param>
+    /// <param name="DnsNames">The subject's alternative names, in their order; empty if there is a common name.</param>
+    private sealed record CertificateNames(string CommonName, string[] DnsNames);
 
     /// <summary>A token that was valid when it was first presented.</summary>
     private sealed record ValidatedToken(Caller Caller)

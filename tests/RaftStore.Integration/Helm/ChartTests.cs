@@ -41,6 +41,30 @@ public sealed class ChartTests : IAsyncDisposable
         END
         """;
 
+    // The server can open its audit log only if the init container has made that directory in the shared volume.
+    private const string ExtraValues = """
+        kubectl create -f - <<END
+        apiVersion: storage.k8s.io/v1
+        kind: StorageClass
+        metadata: {name: growing}
+        provisioner: store.test/fake
+        allowVolumeExpansion: true
+        END
+        cat >values.yaml <<END
+        persistence: {storageClass: growing}
+        extraArgs: [--audit-log=/shared/made/audit.log]
+        extraVolumes: [{name: shared, emptyDir: {}}]
+        extraVolumeMounts: &mounts [{name: shared, mountPath: /shared}]
+        extraInitContainers:
+          - name: prepare
+            image: raftstore
+            command: [/usr/bin/kvctl, tls, init, /shared/made, unused]
+            volumeMounts: *mounts
+            securityContext: &restricted {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+        extraContainers: [{name: shipper, image: shipper, volumeMounts: *mounts, securityContext: *restricted}]
+        END
+        """;
+
     private static readonly string[] Passwords = ["KVCTL_PASSWORD=long and secret", "KVCTL_NEW_PASSWORD=long and secret"];
 
     private readonly TestKubernetes _kubernetes = new();
@@ -59,6 +83,8 @@ public sealed class ChartTests : IAsyncDisposable
     [InlineData("insecure=true,backup.to=s3://bucket,backup.keepDaily=-1", "keepDaily")]
     [InlineData("insecure=true,readReplicas.count=65", "count")]
     [InlineData("insecure=true,backup.to=s3://bucket,restore.enabled=true,replicas=1,readReplicas.count=1", "readReplicas.count=0")]
+    [InlineData("insecure=true,backup.to=s3://bucket,networkPolicy.enabled=true", "networkPolicy.extraEgress")]
+    [InlineData("insecure=true,extraContainers[0].image=shipper", "name")]
     public async Task Values_ThatCannotWork_AreRefused(string values, string advice)
     {
         Requires.Programs("helm");
@@ -80,6 +106,55 @@ public sealed class ChartTests : IAsyncDisposable
             "AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/raftstore/s3-token/token"], text => Assert.Equal(2, output.AsSpan().Count(text)));
         Assert.Contains("serviceAccountToken: {path: token, audience: \"sts.amazonaws.com\"}", output);
         Assert.Equal("--backup-keep-daily=0", Assert.Single(Regex.Matches(output, @"--backup-keep\S*")).Value);
+    }
+
+    [Fact]
+    public async Task Values_ExtraContainersAndVolumes_ReachEveryMemberButNotTheJob()
+    {
+        Requires.Programs("helm");
+        string[] template =
+        [
+            "helm", "template", $"{Repository.Root}/{Chart}", "--set=insecure=true,extraContainers[0].name=beside,extraInitContainers[0].name=before",
+            "--set=extraVolumes[0].name=more,extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/more",
+        ];
+
+        string withReplicas = await Programs.RunAsync([.. template, "--set=readReplicas.count=1"]);
+        string withRestore = await Programs.RunAsync([.. template, "--set=replicas=1,restore.enabled=true,backup.to=s3://bucket"]);
+
+        Assert.All(["- name: beside", "- name: before", "- name: more", "- mountPath: /more"], text => Assert.Equal(2, withReplicas.AsSpan().Count(text)));
+        Assert.Matches(@"(?s)initContainers:\s+- name: before\s+- name: restore.*- mountPath: /more.* containers:.*- mountPath: /more", withRestore);
+    }
+
+    // The certificate has an empty subject, as in nats-io/nats-server issue 8099.
+    [Fact]
+    public async Task Cluster_WithoutACommonNameAndWithExtras_GetsLargerVolumesAndShrinksToOne()
+    {
+        await _kubernetes.StartAsync();
+        await _kubernetes.RunAsync(Guide("Install with TLS").Replace("-subj /CN=raftstore-node", "-subj /") + ExtraValues);
+        await UpgradeAsync("tls.secretName=raftstore-tls -f values.yaml");
+        Assert.Equal("raftstore shipper", await GetAsync("pod raftstore-0", "{.spec.containers[*].name}"));
+        await KvctlAsync(0, "put", "k", "kept");
+        await EnableUsersAsync();
+        await _kubernetes.RunAsync(Guide("Network policy"));
+        await AssertPolicyAsync();
+
+        // The volumes grow, and no pod restarts.
+        string pods = await GetAsync("pods", "{.items[*].metadata.uid}");
+        Assert.Contains("docs/kubernetes-volumes.md", (await _kubernetes.TryRunAsync(HelmCommand("persistence.size=16Gi"))).Output);
+        await _kubernetes.RunAsync(string.Concat(Repository.Read("docs/kubernetes-volumes.md").Split("```sh\n").Skip(1).Select(text => text.Split("```")[0])));
+        Assert.Equal(pods, await GetAsync("pods", "{.items[*].metadata.uid}"));
+
+        // A new pod rejoins with its DNS name, and its new volume has the new size.
+        await _kubernetes.RunAsync(Guide("A lost volume"));
+        await HasVotersAsync("1 2 4");
+        Assert.Equal("16Gi 16Gi 16Gi", await GetAsync("pvc", "{.items[*].status.capacity.storage}"));
+
+        await KvctlAsync(0, "transfer", "raftstore-1");
+        await UpgradeAsync("replicas=1");
+        await HasVotersAsync("1");
+        await _kubernetes.RunAsync("kubectl wait --for=delete pod/raftstore-1 pod/raftstore-2 --timeout=2m");
+        Assert.Equal("kept", await KvctlAsync(0, "get", "k"));
+        await KvctlAsync(0, "put", "k", "changed");
     }
 
     [Theory]
@@ -273,6 +348,50 @@ public sealed class ChartTests : IAsyncDisposable
         }
 
         _login = ["--user", "admin"];
+    }
+
+    // No network plugin enforces the policy here. So the API server evaluates its selectors, for the members, the job and another release's pod.
+    private async Task AssertPolicyAsync()
+    {
+        await _kubernetes.RunAsync("""
+            for object in raftstore.server raftstore.read-replica raftstore.scale-down other.server; do
+              kubectl create configmap $object
+              kubectl label configmap $object app.kubernetes.io/name=raftstore app.kubernetes.io/instance=${object%.*} app.kubernetes.io/component=${object#*.}
+            done
+            """);
+        JsonNode policy = JsonNode.Parse(await GetAsync("networkpolicy/raftstore", "{.spec}"))!;
+
+        const string Members = "raftstore.read-replica raftstore.server";
+        const string Release = "raftstore.read-replica raftstore.scale-down raftstore.server";
+        Assert.Equal(Release, await SelectAsync(policy["podSelector"]!));
+        Assert.Equal([$"7500: {Members}", $"7400: {Release}, shop", "7401: monitoring"], await DescribeAsync(policy["ingress"]!, "from"));
+        Assert.Equal([$"7400 7500: {Members}", "53 53: "], await DescribeAsync(policy["egress"]!, "to"));
+
+        async Task<List<string>> DescribeAsync(JsonNode rules, string direction)
+        {
+            List<string> lines = [];
+            foreach (JsonNode? rule in rules.AsArray())
+            {
+                List<string> peers = [];
+                foreach (JsonNode? peer in rule![direction]?.AsArray() ?? [])
+                {
+                    string? space = (string?)peer!["namespaceSelector"]?["matchLabels"]!["kubernetes.io/metadata.name"];
+                    peers.Add(space ?? await SelectAsync(peer["podSelector"]!));
+                }
+
+                lines.Add($"{string.Join(' ', rule["ports"]!.AsArray().Select(port => port!["port"]))}: {string.Join(", ", peers)}");
+            }
+
+            return lines;
+        }
+
+        Task<string> SelectAsync(JsonNode selector)
+        {
+            IEnumerable<string> labels = selector["matchLabels"]!.AsObject().Select(label => $"{label.Key}={label.Value}");
+            IEnumerable<string> sets = (selector["matchExpressions"]?.AsArray() ?? []).Select(
+                set => $"{set!["key"]} {((string)set["operator"]!).ToLowerInvariant()} ({string.Join(',', set["values"]!.AsArray())})");
+            return GetAsync($"configmaps -l '{string.Join(',', [.. labels, .. sets, "!helm.sh/chart"])}'", "{.items[*].metadata.name}");
+        }
     }
 
     // Asks one pod about another, as a browser would through kubectl port-forward.

@@ -7,7 +7,8 @@ using RaftStore.Integration.Pods;
 namespace RaftStore.Integration.Helm;
 
 /// <summary>Stands in for the kubelets, the volume provisioner and the cluster's DNS, for one Kubernetes namespace. It runs each scheduled pod's command with
-/// its environment, user and volumes, probes it, restarts it, and reports its status. Each new pod gets a new address.</summary>
+/// its environment, user and volumes, probes it, restarts it, and reports its status. Each new pod gets a new address. Of its containers, only the init
+/// containers and the first other one run.</summary>
 internal sealed class FakeKubelet : IAsyncDisposable
 {
     /// <summary>The most pods at a time: five members and a job.</summary>
@@ -80,21 +81,32 @@ internal sealed class FakeKubelet : IAsyncDisposable
 
     private async Task ProvisionAsync()
     {
-        foreach (JsonNode claim in Each((await _plane.GetAsync($"{Api}/persistentvolumeclaims"))["items"]).Where(claim => claim["spec"]!["volumeName"] is null))
+        foreach (JsonNode claim in Each((await _plane.GetAsync($"{Api}/persistentvolumeclaims"))["items"]))
         {
-            await _plane.SendAsync(HttpMethod.Post, "/api/v1/persistentvolumes", new
+            JsonNode wanted = claim["spec"]!["resources"]!["requests"]!;
+            if (claim["spec"]!["volumeName"] is null)
             {
-                metadata = new { name = UidOf(claim) },
-                spec = new
-                {
-                    capacity = claim["spec"]!["resources"]!["requests"],
-                    accessModes = claim["spec"]!["accessModes"],
-                    hostPath = new { path = $"{_network.Directory}/{UidOf(claim)}" },
-                    claimRef = new { @namespace = TestKubernetes.Namespace, name = NameOf(claim), uid = UidOf(claim) },
-                },
-            });
+                await CreateVolumeAsync(claim, wanted);
+            }
+            else if (claim["status"]!["capacity"] is { } capacity && !JsonNode.DeepEquals(capacity, wanted))
+            {
+                await _plane.SendAsync(HttpMethod.Patch, $"{Api}/persistentvolumeclaims/{NameOf(claim)}/status", new { status = new { capacity = wanted } });
+            }
         }
     }
+
+    private async Task CreateVolumeAsync(JsonNode claim, JsonNode capacity) => await _plane.SendAsync(HttpMethod.Post, "/api/v1/persistentvolumes", new
+    {
+        metadata = new { name = UidOf(claim) },
+        spec = new
+        {
+            capacity,
+            accessModes = claim["spec"]!["accessModes"],
+            storageClassName = (string?)claim["spec"]!["storageClassName"],
+            hostPath = new { path = $"{_network.Directory}/{UidOf(claim)}" },
+            claimRef = new { @namespace = TestKubernetes.Namespace, name = NameOf(claim), uid = UidOf(claim) },
+        },
+    });
 
     // There is no kube-proxy, so a service with a cluster IP resolves to its endpoints too.
     private async Task PublishNamesAsync()
@@ -135,7 +147,7 @@ internal sealed class FakeKubelet : IAsyncDisposable
             container = _containers[NameOf(pod)] = new Container(UidOf(pod), slot, _network.AddressesOf(slot).Single());
         }
 
-        JsonNode spec = Each(pod["spec"]!["containers"]).Single();
+        JsonNode spec = Each(pod["spec"]!["containers"]).First();
         container.HasEnded = container.Process is { HasExited: true } && (string?)pod["spec"]!["restartPolicy"] == "Never";
         if (container is { Process: null or { HasExited: true }, HasEnded: false, StaysDown: false })
         {

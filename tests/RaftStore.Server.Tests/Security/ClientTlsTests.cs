@@ -79,6 +79,34 @@ public sealed class ClientTlsTests : IDisposable
         });
     }
 
+    // cert-manager and others issue certificates with an empty subject (nats-io/nats-server issue 8099).
+    [Fact]
+    public async Task ClientCertificate_WithoutACommonName_IsTheFirstUserWithoutAPasswordAmongItsDnsNames()
+    {
+        await using TestServer server = Start(_ca.IssueFiles("server", "localhost"), ("tls-client-ca", _ca.CaFile));
+        using HttpClient anonymous = Client(server);
+        await Eventually.HoldsAsync("the node is ready", async () => (await anonymous.GetAsync("/readyz")).IsSuccessStatusCode);
+        Accounts accounts = await Accounts.EnableAsync(anonymous);
+        await accounts.AsRootAsync("PUT /v1/auth/users/web.shop", """{"roles":["ada"]}""");
+        await accounts.AsRootAsync("PUT /v1/auth/users/job.shop", """{"roles":["bob"]}""");
+
+        Assert.Equal(HttpStatusCode.OK, await PutAsync("", "other.shop", "web.shop", "job.shop"));
+        Assert.Equal(HttpStatusCode.OK, await PutAsync("O=shop", "web.shop"));
+        Assert.Equal(HttpStatusCode.Forbidden, await PutAsync("", "job.shop", "web.shop"));
+        Assert.Equal(HttpStatusCode.Unauthorized, await PutAsync("", "root", "ada"));
+        Assert.Equal(HttpStatusCode.Unauthorized, await PutAsync("", "*.shop"));
+        Assert.Equal(HttpStatusCode.Unauthorized, await PutAsync("CN=stranger", "web.shop"));
+
+        async Task<HttpStatusCode> PutAsync(string subject, params string[] hosts)
+        {
+            using X509Certificate2 certificate = _ca.IssueWithSubject(subject, hosts);
+            var context = SslStreamCertificateContext.Create(certificate, additionalCertificates: null, offline: true);
+            using HttpClient client = new(new SocketsHttpHandler { SslOptions = { CertificateChainPolicy = _ca.Policy, ClientCertificateContext = context } });
+            using HttpResponseMessage response = await client.PutAsync(new Uri(anonymous.BaseAddress!, "/v1/kv/ada/k"), content: null);
+            return response.StatusCode;
+        }
+    }
+
     // Only the program applies OpenSslDefaults. A session that was resumed would lack the intermediate CA, and be refused.
     [Fact]
     public async Task ClientCertificate_OfAnIntermediateCa_IsAcceptedOnEveryConnectionToTheProgram()

@@ -37,6 +37,11 @@ even if somebody has stopped the pods with kubectl scale. */}}
 {{- lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "replicas" 0 | max $pods }}
 {{- end }}
 
+{{/* The values that Kubernetes does not let an existing StatefulSet change. */}}
+{{- define "raftstore.persistence" -}}
+size={{ .Values.persistence.size }},storageClass={{ .Values.persistence.storageClass }}
+{{- end }}
+
 {{/* What the server's pods and the scale-down job have in common. */}}
 {{- define "raftstore.pod" -}}
 automountServiceAccountToken: false
@@ -139,6 +144,9 @@ volumeMounts:
   {{- end }}
   {{- if .Values.backup.claimName }}
   - {name: backups, mountPath: {{ quote .Values.backup.to }}}
+  {{- end }}
+  {{- with .Values.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end }}
 

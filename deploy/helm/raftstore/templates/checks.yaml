@@ -19,6 +19,16 @@
 {{- fail "A restore creates a new cluster, which the present read replicas cannot follow. Set readReplicas.count=0 until the restore is done." }}
 {{- end }}
 
+{{- if and (.Values.networkPolicy).enabled (hasPrefix "s3://" .Values.backup.to) (empty .Values.networkPolicy.extraEgress) }}
+{{- fail "The network policy would block the backups. Allow S3 in networkPolicy.extraEgress, for example with [{ports: [{port: 443}]}]." }}
+{{- end }}
+
+{{- /* Kubernetes would refuse this too, but only after the scale-down job has removed members. */}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "raftstore.name" .) | dig "metadata" "annotations" "raftstore/persistence" "" }}
+{{- if and $installed (ne $installed (include "raftstore.persistence" .)) }}
+{{- fail (printf "The StatefulSet has the persistence values %s, and Kubernetes cannot change them. Follow docs/kubernetes-volumes.md." $installed) }}
+{{- end }}
+
 {{- /* A removed member's data directory can never join again, so a new pod must not get that volume. */}}
 {{- $previous := include "raftstore.previousReplicas" . | int }}
 {{- $left := list }}

@@ -33,6 +33,9 @@ spec:
     spec:
       {{- include "raftstore.pod" . | nindent 6 }}
       {{- include "raftstore.spread" . | nindent 6 }}
+      {{- with .Values.extraInitContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: raftstore
           {{- include "raftstore.memberContainer" . | nindent 10 }}
@@ -46,9 +49,15 @@ spec:
             - {{ quote . }}
             {{- end }}
           {{- include "raftstore.portsAndProbes" . | nindent 10 }}
+        {{- with .Values.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
         - {name: data, emptyDir: {}}
         - {name: tmp, emptyDir: {}}
         {{- include "raftstore.credentialVolumes" . | indent 8 }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
 {{- end }}
 {{- end }}

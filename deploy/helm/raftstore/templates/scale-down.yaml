@@ -36,6 +36,9 @@ spec:
           command: [/usr/bin/kvctl, member, retain]
           args:
             {{- toYaml $members | nindent 12 }}
+            {{- if eq (len $members) 1 }}
+            - --force
+            {{- end }}
             {{- if .Values.membersTokenSecret }}
             - --token-file=/etc/raftstore/members/token
             {{- end }}

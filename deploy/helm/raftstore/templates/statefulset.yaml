@@ -17,6 +17,8 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "raftstore.labels" . | nindent 4 }}
+  annotations:
+    raftstore/persistence: {{ include "raftstore.persistence" . | quote }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-peers
@@ -34,8 +36,12 @@ spec:
     spec:
       {{- include "raftstore.pod" . | nindent 6 }}
       {{- include "raftstore.spread" . | nindent 6 }}
-      {{- if .Values.restore.enabled }}
+      {{- if or .Values.extraInitContainers .Values.restore.enabled }}
       initContainers:
+        {{- with .Values.extraInitContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if .Values.restore.enabled }}
         - name: restore
           {{- include "raftstore.memberContainer" . | nindent 10 }}
           command: [/usr/bin/kvctl, backup, restore]
@@ -53,6 +59,7 @@ spec:
             {{- range .Values.restore.args }}
             - {{ quote . }}
             {{- end }}
+        {{- end }}
       {{- end }}
       containers:
         - name: raftstore
@@ -86,6 +93,9 @@ spec:
             - {{ quote . }}
             {{- end }}
           {{- include "raftstore.portsAndProbes" . | nindent 10 }}
+        {{- with .Values.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         {{- include "raftstore.credentialVolumes" . | indent 8 }}
@@ -103,6 +113,9 @@ spec:
         {{- end }}
         {{- with $backup.claimName }}
         - {name: backups, persistentVolumeClaim: {claimName: {{ quote . }}}}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
