@@ -21,7 +21,7 @@ public sealed record QuorumLossRecovery
     /// <summary>The last entry in the snapshot; (0, 0) if there is none.</summary>
     public required EntryId Snapshot { get; init; }
 
-    /// <summary>The last durable entry in this node's log. The lost nodes may have had entries that this node lacks.</summary>
+    /// <summary>The last durable entry in this node's log, or the last before damage. The lost nodes may have had later entries.</summary>
     public required EntryId Last { get; init; }
 
     /// <summary>The last entry that this node knew to be committed. Nodes learn of commits with a delay, so later entries may be committed too.</summary>
@@ -52,9 +52,13 @@ public sealed record QuorumLossRecovery
     /// acknowledged.</summary>
     public required KvStore Store { get; init; }
 
+    /// <summary>Why a node would refuse this directory; null if it is intact. The other properties then describe the last good state.</summary>
+    public DirectoryDamage? Damage { get; init; }
+
     /// <summary>Reads the data directory of a node whose cluster has finished bootstrapping.</summary>
     /// <param name="beforeIndex">The first entry to skip; all later ones are skipped too. Entries in the snapshot cannot be skipped.</param>
-    /// <exception cref="DataDirectoryException">A file in the directory is damaged, or its cluster was never formed.</exception>
+    /// <exception cref="DataDirectoryException">No state precedes the damage in the directory, this version cannot read it, or its cluster was never
+    /// formed.</exception>
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public static QuorumLossRecovery Read(IFileSystem files, DataDirectory directory, long beforeIndex = long.MaxValue)
     {
@@ -63,48 +67,17 @@ public sealed record QuorumLossRecovery
             throw new DataDirectoryException(directory.Path, -1, "this directory never belonged to a formed cluster, so there is nothing to recover");
         }
 
-        SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster);
-        List<DiscardedLogEntry> skipped = [];
-        long skippedRequests = 0;
-        StateReplay replay = new(snapshots, identity.InitialMembers, maxKeptBytes: 0)
+        DataDirectoryException damage;
+        try
         {
-            Checkpoint = NodeRecovery.ReadCheckpoint(files, directory, identity),
-            Stop = (beforeIndex, Skip),
-        };
-        RecoveredLog log = WriteAheadLog.Read(files, directory.WalPath, identity.Cluster, new WalOptions(), replay.Snapshot, replay.Intake);
-        long committedRevision = replay.Store.Current.Revision;
-        foreach (EntryBatch batch in log.Batches)
+            return new Reader(files, directory, identity, beforeIndex).ReadIntact();
+        }
+        catch (DataDirectoryException refusal) when (refusal.IsDamage)
         {
-            replay.Apply(batch);
+            damage = refusal;
         }
 
-        return new QuorumLossRecovery
-        {
-            Identity = identity,
-            Members = replay.BaseConfiguration,
-            Term = log.HardState.Term,
-            Snapshot = replay.Snapshot,
-            Last = replay.Applied,
-            CommitIndex = log.CommitIndex,
-            AppliedIndex = replay.Checkpoint.Entry.Index,
-            CommittedRevision = committedRevision,
-            TornBytes = log.TornBytes,
-            Quarantine = directory.Quarantine.Read(),
-            Mismatch = replay.Mismatch,
-            Skipped = skipped,
-            SkippedRequests = skippedRequests,
-            Store = replay.Store,
-        };
-
-        void Skip(Entry entry)
-        {
-            bool isCommand = entry.Kind == EntryKind.Command;
-            skippedRequests += isCommand && KvCommand.CheckRequest(entry.Payload) is null ? 1 : 0;
-            if (skipped.Count < MaxListed)
-            {
-                skipped.Add(new DiscardedLogEntry(entry.Id, isCommand ? KvCommand.Describe(entry.Payload) : entry.Kind.ToString()));
-            }
-        }
+        return new Reader(files, directory, identity, beforeIndex).ReadDamaged(damage);
     }
 
     /// <summary>Creates a one-member cluster in the same directory, and archives the old data. A crash leaves either the old data or the new cluster.</summary>
@@ -117,7 +90,112 @@ public sealed record QuorumLossRecovery
         plan.Write(files, directory.ReplacementPath, Store, Last.Term);
         directory.CommitReplacement();
     }
+
+    /// <summary>One attempt to read a directory.</summary>
+    private sealed class Reader(IFileSystem files, DataDirectory directory, NodeIdentity identity, long beforeIndex)
+    {
+        private readonly List<DiscardedLogEntry> _skipped = [];
+        private long _skippedRequests;
+
+        public QuorumLossRecovery ReadIntact()
+        {
+            StateReplay replay = Load(SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster));
+            RecoveredLog log = WriteAheadLog.Read(files, directory.WalPath, identity.Cluster, new WalOptions(), replay.Snapshot, replay.Intake);
+            return Finish(replay, log);
+        }
+
+        public QuorumLossRecovery ReadDamaged(DataDirectoryException damage)
+        {
+            StateReplay replay = LoadNewestIntact();
+            List<DiscardedLogEntry> lost = [];
+            SalvagedLog salvaged = LogSalvage.Read(files, directory.WalPath, identity.Cluster, replay.Snapshot, replay.Apply, batch =>
+            {
+                foreach (Entry entry in batch)
+                {
+                    List(lost, entry);
+                }
+            });
+            QuorumLossRecovery state = Finish(replay, salvaged.Log);
+            if (state.Store.Current.Rules == RulesVersion.None)
+            {
+                throw new DataDirectoryException(damage.Path, damage.OffsetBytes, damage.Finding,
+                    "No intact state precedes this damage. Recover another member's directory, or restore a backup");
+            }
+
+            return state with { Damage = new DirectoryDamage(damage.Diagnosis, salvaged.LastLostIndex, lost) };
+        }
+
+        private static void List(List<DiscardedLogEntry> list, Entry entry)
+        {
+            if (list.Count < MaxListed)
+            {
+                list.Add(new DiscardedLogEntry(entry.Id, entry.Kind == EntryKind.Command ? KvCommand.Describe(entry.Payload) : entry.Kind.ToString()));
+            }
+        }
+
+        private StateReplay Load(SnapshotStore snapshots) => new(snapshots, identity.InitialMembers, maxKeptBytes: 0)
+        {
+            Checkpoint = NodeRecovery.ReadCheckpoint(files, directory, identity),
+            Stop = (beforeIndex, Skip),
+        };
+
+        private StateReplay LoadNewestIntact()
+        {
+            SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster, skipsDamaged: true);
+            while (true)
+            {
+                try
+                {
+                    return Load(snapshots);
+                }
+                catch (DataDirectoryException refusal) when (refusal.IsDamage && snapshots.Latest is { } damaged)
+                {
+                    snapshots.MarkDamaged(damaged);
+                }
+            }
+        }
+
+        /// <summary>Applies the entries that are not known to be committed, and describes the result.</summary>
+        private QuorumLossRecovery Finish(StateReplay replay, RecoveredLog log)
+        {
+            long committedRevision = replay.Store.Current.Revision;
+            foreach (EntryBatch batch in log.Batches)
+            {
+                replay.Apply(batch);
+            }
+
+            return new QuorumLossRecovery
+            {
+                Identity = identity,
+                Members = replay.BaseConfiguration,
+                Term = log.HardState.Term,
+                Snapshot = replay.Snapshot,
+                Last = replay.Applied,
+                CommitIndex = log.CommitIndex,
+                AppliedIndex = replay.Checkpoint.Entry.Index,
+                CommittedRevision = committedRevision,
+                TornBytes = log.TornBytes,
+                Quarantine = directory.Quarantine.Read(),
+                Mismatch = replay.Mismatch,
+                Skipped = _skipped,
+                SkippedRequests = _skippedRequests,
+                Store = replay.Store,
+            };
+        }
+
+        private void Skip(Entry entry)
+        {
+            _skippedRequests += entry.Kind == EntryKind.Command && KvCommand.CheckRequest(entry.Payload) is null ? 1 : 0;
+            List(_skipped, entry);
+        }
+    }
 }
+
+/// <summary>The damage in a data directory, and its cost.</summary>
+/// <param name="Diagnosis">The file, the offset and the finding of the first damage.</param>
+/// <param name="LastLostIndex">The entries after <see cref="QuorumLossRecovery.Last"/> are lost, at least up to this index; null if none is.</param>
+/// <param name="Readable">The lost entries that can still be read; at most <see cref="QuorumLossRecovery.MaxListed"/>.</param>
+public sealed record DirectoryDamage(string Diagnosis, long? LastLostIndex, IReadOnlyList<DiscardedLogEntry> Readable);
 
 /// <summary>An entry that a recovery discards.</summary>
 /// <param name="Id">The entry's index and term.</param>

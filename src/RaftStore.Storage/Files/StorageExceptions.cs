@@ -61,6 +61,9 @@ public sealed class DataDirectoryException : StorageException
         Finding = finding;
     }
 
+    /// <summary>True if data in the log or in a snapshot is corrupt or missing. False if the data may be intact, as in a newer format.</summary>
+    public bool IsDamage { get; init; }
+
     /// <summary>The message without the path and the offset.</summary>
     public string Reason { get; }
 

@@ -185,7 +185,7 @@ internal static class SnapshotFormat
 
     /// <summary>Builds the exception for a damaged file.</summary>
     internal static DataDirectoryException Damaged(string path, long offsetBytes, string what)
-        => new(path, offsetBytes, $"the snapshot is damaged: {what}", WalDirectory.Advice);
+        => WalDirectory.Damage(path, offsetBytes, $"the snapshot is damaged: {what}");
 
     private static SnapshotMetadata DecodeMetadata(string path, long offset, ReadOnlySpan<byte> header, long fileBytes)
     {

@@ -37,13 +37,21 @@ public sealed class SnapshotStore
     }
 
     /// <summary>Opens an existing directory for reading only: nothing in it is removed or synced.</summary>
+    /// <param name="skipsDamaged">True to leave out the files whose header or trailer is damaged.</param>
     /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not a valid snapshot of this cluster.</exception>
-    public static SnapshotStore OpenReadOnly(IFileSystem files, string directory, ClusterId cluster)
+    public static SnapshotStore OpenReadOnly(IFileSystem files, string directory, ClusterId cluster, bool skipsDamaged = false)
     {
         SnapshotStore store = new(files, directory, cluster);
         foreach (string name in files.DirectoryExists(directory) ? files.ListFiles(directory).Where(SnapshotFormat.IsSnapshotName) : [])
         {
-            store._snapshots.Add(store.Inspect(name));
+            try
+            {
+                store._snapshots.Add(store.Inspect(name));
+            }
+            catch (DataDirectoryException refusal) when (skipsDamaged && refusal.IsDamage)
+            {
+                // An older snapshot may do instead, or the log alone.
+            }
         }
 
         return store;

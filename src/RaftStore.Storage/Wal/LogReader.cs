@@ -190,6 +190,6 @@ public sealed class LogReader
         }
 
         private DataDirectoryException Damaged(LogPosition position, string finding)
-            => new(WalDirectory.SegmentPath(log._directory, position.Segment), position.OffsetBytes, finding, WalDirectory.Advice);
+            => WalDirectory.Damage(WalDirectory.SegmentPath(log._directory, position.Segment), position.OffsetBytes, finding);
     }
 }

@@ -324,7 +324,7 @@ internal sealed class LogScanner
             case RecoveryVerdict.Corrupt:
                 throw Corrupt(log.End.Segment, log.End.OffsetBytes, $"{WalRecoveryTable.RuleFor(found).What} (the log was durable up to {proven})");
             case RecoveryVerdict.Unsupported:
-                throw Corrupt(log.End.Segment, log.End.OffsetBytes, WalRecoveryTable.RuleFor(found).What);
+                throw new DataDirectoryException(reader.Path, log.End.OffsetBytes, WalRecoveryTable.RuleFor(found).What, WalDirectory.Advice);
             default:
                 throw new InvalidOperationException($"{found} cannot be accepted where the chain ends");
         }
@@ -385,5 +385,5 @@ internal sealed class LogScanner
     private static LogPosition Later(LogPosition left, LogPosition right) => left > right ? left : right;
 
     private DataDirectoryException Corrupt(long sequence, long offsetBytes, string what)
-        => new(WalDirectory.SegmentPath(_directory, sequence), offsetBytes, $"{what}. {WalDirectory.Advice}");
+        => WalDirectory.Damage(WalDirectory.SegmentPath(_directory, sequence), offsetBytes, what);
 }

@@ -10,11 +10,18 @@ internal static class WalDirectory
     /// <summary>The advice that error messages give the operator when the log cannot be trusted.</summary>
     internal const string Advice = "Keep this directory. Replace the node, or restore a backup if it was the only one";
 
+    private const string DamageAdvice = "Keep this directory. If the other members have a majority, replace the node. Otherwise run 'raftstore recover "
+        + "--data DIR --dry-run': it offers the last good state, and says what would be lost";
+
     private const string SegmentSuffix = ".wal";
     private const int SequenceDigits = 16;
 
     internal static string SegmentPath(string directory, long sequence)
         => DurableFiles.Combine(directory, sequence.ToString("x16", CultureInfo.InvariantCulture) + SegmentSuffix);
+
+    /// <summary>The error for corrupt or missing data in a segment or a snapshot.</summary>
+    internal static DataDirectoryException Damage(string path, long offsetBytes, string finding) =>
+        new(path, offsetBytes, finding, DamageAdvice) { IsDamage = true };
 
     /// <summary>The sequence numbers of all segment files, including spares, in ascending order.</summary>
     internal static List<long> ListSegments(IFileSystem files, string directory)

@@ -272,7 +272,7 @@ public sealed class WriteAheadLog : IDisposable
         bool continuesFromSnapshot = scanned.Replay.ContinuesFrom(snapshot, out string? error);
         return error is null
             ? continuesFromSnapshot
-            : throw new DataDirectoryException(WalDirectory.SegmentPath(directory, scanned.GapSequence), 0, $"{error}. {WalDirectory.Advice}");
+            : throw WalDirectory.Damage(WalDirectory.SegmentPath(directory, scanned.GapSequence), 0, error);
     }
 
     private static ReplayBuffer? BufferFor(EntryId snapshot, ReplaySink? sink, WalOptions options)

@@ -27,7 +27,7 @@ internal static class RecoverCommand
         var bump = new Option<long?>("--bump-revision") { Description = RestoredCluster.BumpHelp, HelpName = "N" };
         var before = new Option<long?>("--before-entry")
         {
-            Description = "Give up the log entry with this index and all later ones, and list them. For an entry that stops every node.",
+            Description = "Give up the log entry with this index and all later ones, and list them. For an entry that stops every node, or is damaged.",
             HelpName = "INDEX",
         };
         var useReplica = new Option<bool>("--from-read-replica")
@@ -37,8 +37,8 @@ internal static class RecoverCommand
         RootCommand root = new(
             "Makes a new cluster with one member from a surviving data directory, after a cluster has lost a majority of its members for good, or cannot "
             + "apply an entry. Stop the node first. Run this with --dry-run on every surviving directory, and recover the one whose last entry has the "
-            + "highest term, or the highest index if the terms are equal. The old data is kept in a subdirectory. Exit codes: 0 done, 2 bad argument, "
-            + "3 data directory refused, 4 a write failed, 5 an entry cannot be applied.")
+            + "highest term, or the highest index if the terms are equal. A damaged directory gives its last good state. The old data is kept in a "
+            + "subdirectory. Exit codes: 0 done, 2 bad argument, 3 data directory refused, 4 a write failed, 5 an entry cannot be applied.")
         {
             data, dryRun, bump, before, useReplica,
         };
@@ -94,7 +94,9 @@ internal static class RecoverCommand
         }
 
         QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex ?? long.MaxValue);
-        if (beforeIndex <= state.Snapshot.Index || beforeIndex > state.Last.Index)
+        long? lastLostIndex = state.Damage?.LastLostIndex;
+        long lastKnownIndex = lastLostIndex ?? state.Last.Index;
+        if (beforeIndex <= state.Snapshot.Index || beforeIndex > Math.Min(lastKnownIndex, state.Last.Index + 1))
         {
             throw new SettingsException(
                 $"{Name}: this directory's log has the entries after {state.Snapshot.Index}, up to {state.Last.Index}, so it cannot stop before {beforeIndex}. "
@@ -106,13 +108,18 @@ internal static class RecoverCommand
                 $"node {state.Identity.Name} is not a member of its cluster, according to this directory: it was removed, or had not joined yet. Use another "
                 + $"member's directory");
 
-        // Count one revision for each unapplied log entry. Recovery discards the unapplied entries, but the old cluster may have applied them.
+        // Count one revision for each entry that is skipped or lost. Recovery discards these entries, but the old cluster may have applied them.
         KvView view = state.Store.Current;
-        (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
+        (long, long) last = (lastKnownIndex, view.Revision + lastKnownIndex - view.AppliedIndex);
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
         RestoredCluster plan = RestoredCluster.Create(state.Identity.Cluster, state.Identity.Name, peer, last, nowMs, bump)
             ?? throw new SettingsException($"{Name}: {RevisionBump.TooHigh} Give a smaller --bump-revision.");
         RecoveryReport.Write(output, path, state, plan);
+        if (lastLostIndex is not null && beforeIndex is null)
+        {
+            Offer(path, state.Last.Index + 1, isDryRun, output);
+        }
+
         if (isDryRun)
         {
             output.WriteLine("Nothing was changed, because this was a dry run.");
@@ -126,5 +133,19 @@ internal static class RecoverCommand
             The old data is in {directory.ArchivePath(plan.Cluster)}: delete it when you no longer need it.
             Start it:  {plan.StartCommand(path)}
             """);
+    }
+
+    /// <summary>Says how to accept the loss of entries. A script that expects an intact directory must not give them up unasked.</summary>
+    /// <exception cref="DataDirectoryException">This is not a dry run.</exception>
+    private static void Offer(string path, long firstLostIndex, bool isDryRun, TextWriter output)
+    {
+        string advice = $"To accept this loss, run: raftstore {Name} --data {path} --before-entry {firstLostIndex}";
+        if (!isDryRun)
+        {
+            output.Flush();
+            throw new DataDirectoryException(path, -1, "nothing was changed, because the directory is damaged and entries would be lost", advice);
+        }
+
+        output.WriteLine(advice);
     }
 }

@@ -37,6 +37,11 @@ internal static class RecoveryReport
                 $"torn tail        {Count(state.TornBytes, "byte")} of an unfinished write, left by a crash; nothing in it was acknowledged");
         }
 
+        if (state.Damage is { } damage)
+        {
+            output.WriteLine($"damaged          {damage.Diagnosis}");
+        }
+
         if (state.Quarantine is { } note)
         {
             output.WriteLine(
@@ -45,6 +50,19 @@ internal static class RecoveryReport
         }
 
         output.WriteLine();
+        WriteRisks(output, state);
+        output.WriteLine();
+        output.WriteLine(
+            $"A recovery makes a new cluster in this directory, with this data and the single member {plan.Name}. Its revision continues from "
+            + $"{plan.Revision}, and all earlier ones are compacted.");
+        bool isForAnEntry = state.Skipped.Count > 0 && state.Damage is null;
+        output.WriteLine(
+            $"Do it only if {(isForAnEntry ? "no majority can apply that entry" : "a majority of the members is lost for good")}. Never start one "
+            + "of the other members again afterwards: they belong to the old cluster.");
+    }
+
+    private static void WriteRisks(TextWriter output, QuorumLossRecovery state)
+    {
         if (state.Quarantine is { HasMajority: var hasMajority })
         {
             output.WriteLine(hasMajority
@@ -68,14 +86,49 @@ internal static class RecoveryReport
             WriteSkipped(output, state);
         }
 
-        output.WriteLine();
-        output.WriteLine(
-            $"A recovery makes a new cluster in this directory, with this data and the single member {plan.Name}. Its revision continues from "
-            + $"{plan.Revision}, and all earlier ones are compacted.");
-        output.WriteLine(
-            $"Do it only if {(state.Skipped.Count == 0 ? "a majority of the members is lost for good" : "no majority can apply that entry")}. Never start one "
-            + "of the other members again afterwards: they belong to the old cluster.");
+        if (state.Damage is { LastLostIndex: { } lastLostIndex })
+        {
+            WriteLost(output, state.Last.Index + 1, lastLostIndex, state.Damage.Readable);
+        }
+        else if (state.Damage is not null)
+        {
+            output.WriteLine("The damage costs nothing: the intact files and records hold every entry that this node had.");
+        }
     }
+
+    private static void WriteLost(TextWriter output, long first, long last, IReadOnlyList<DiscardedLogEntry> readable)
+    {
+        output.WriteLine($"Lost to the damage: entries {first} to {last} ({last - first + 1}). Their writes were probably acknowledged.");
+        long next = first;
+        foreach (DiscardedLogEntry entry in readable)
+        {
+            WriteUnreadable(output, next, entry.Id.Index - 1);
+            WriteEntry(output, entry);
+            next = entry.Id.Index + 1;
+        }
+
+        if (readable.Count < QuorumLossRecovery.MaxListed)
+        {
+            WriteUnreadable(output, next, last);
+        }
+        else if (next <= last)
+        {
+            output.WriteLine($"  and {last - next + 1} more");
+        }
+
+        output.WriteLine("Another member's directory or a backup may have them. If so, use that instead.");
+    }
+
+    private static void WriteUnreadable(TextWriter output, long first, long last)
+    {
+        if (first <= last)
+        {
+            output.WriteLine(first == last ? $"  entry {first}: unreadable" : $"  entries {first} to {last}: unreadable");
+        }
+    }
+
+    private static void WriteEntry(TextWriter output, DiscardedLogEntry entry) =>
+        output.WriteLine($"  entry {entry.Id.Index} of term {entry.Id.Term}: {entry.Description}");
 
     private static void WriteSkipped(TextWriter output, QuorumLossRecovery state)
     {
@@ -87,7 +140,7 @@ internal static class RecoveryReport
             : "If no member could ever apply the first of them, none was acknowledged. Otherwise any may have been.");
         foreach (DiscardedLogEntry entry in state.Skipped)
         {
-            output.WriteLine($"  entry {entry.Id.Index} of term {entry.Id.Term}: {entry.Description}");
+            WriteEntry(output, entry);
         }
 
         if (count > state.Skipped.Count)
@@ -125,7 +178,7 @@ internal static class RecoveryReport
                 "If you have another member's directory, run this with --dry-run there too. Recover the one whose last entry has the higher term, or the "
                 + "higher index if the terms are equal.");
         }
-        else
+        else if (state.Damage?.LastLostIndex is null)
         {
             output.WriteLine("No acknowledged write is missing: this was the only member with a vote.");
         }

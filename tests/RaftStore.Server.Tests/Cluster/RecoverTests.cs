@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text.RegularExpressions;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -73,6 +74,41 @@ public sealed class RecoverTests
         {
             Assert.Equal("kept", (await cluster.GetAsync(node, "k")).Value);
         }
+    }
+
+    // Source: etcd-io/etcd issue 19601.
+    [Fact]
+    public async Task Log_OneBlockZeroed_LastGoodStateIsOffered()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1, "--snapshot-log-size", "64KiB");
+        TestNode node = cluster.Nodes[0];
+        for (int i = 0; i < 30; i++)
+        {
+            await cluster.PutAsync(node, $"k{i}", new string('v', 4000));
+        }
+
+        await node.StopAsync();
+        string segment = Path.Combine(node.DataPath, "wal", "0000000000000001.wal");
+        byte[] bytes = await File.ReadAllBytesAsync(segment);
+        bytes.AsSpan(bytes.AsSpan().LastIndexOfAnyExcept((byte)0) - 12_000, 4096).Clear();
+        await File.WriteAllBytesAsync(segment, bytes);
+
+        node.Start();
+        Assert.Equal(3, await node.Server.ExitCodeAsync());
+        Assert.Contains("raftstore recover --data DIR --dry-run", node.Server.Output);
+
+        using IRunningProgram offer = Launchers.Any.Start(["recover", "--data", node.DataPath, "--dry-run"]);
+        Assert.Equal(0, await offer.ExitCodeAsync());
+        Assert.Contains("27 keys", offer.Output);
+        Assert.Matches(@"(?s)Lost to the damage: .*unreadable.*k29", offer.Output);
+        Assert.DoesNotContain("No acknowledged write is missing", offer.Output);
+        string firstLost = Regex.Match(offer.Output, @"--before-entry (\d+)").Groups[1].Value;
+        Assert.Equal((3, true), await RunAsync($"--before-entry {firstLost}", "--data", node.DataPath));
+        Assert.Equal((0, true), await RunAsync("Done. Cluster ", "--data", node.DataPath, "--before-entry", firstLost));
+
+        node.Start();
+        Assert.NotNull((await cluster.GetAsync(node, "k26")).Value);
+        Assert.Null((await cluster.GetAsync(node, "k27")).Value);
     }
 
     [Fact]
