@@ -77,6 +77,12 @@ public sealed record NodeStatus
     /// entries.</summary>
     public DamagedLog? DamagedLog { get; init; }
 
+    /// <summary>Null while the node's files are at their paths. Otherwise the node does not acknowledge, vote or lead, and serves only stale reads.</summary>
+    public LostFiles? LostFiles { get; init; }
+
+    /// <summary>The last loss of files that has ended; null if there was none. A loss may end before <see cref="LostFiles"/> has shown it.</summary>
+    public LostFiles? RepairedFiles { get; init; }
+
     /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
     public SnapshotLoadStatus? Loading { get; init; }
 
@@ -141,6 +147,11 @@ public sealed record DamagedSnapshot(EntryId LastIncluded, string Reason);
 /// <param name="BeforeIndex">The damaged entries are somewhere before this log index.</param>
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedLog(long BeforeIndex, string Reason);
+
+/// <summary>Another program has deleted, moved or replaced files of this node (ADR 53).</summary>
+/// <param name="Path">The first missing file or directory.</param>
+/// <param name="Obstacle">Null while the node is writing its files again; otherwise a clause that says why it cannot. The node keeps trying.</param>
+public sealed record LostFiles(string Path, string? Obstacle);
 
 /// <summary>Reports that the disk has too little free space for a snapshot.</summary>
 /// <param name="FreeBytes">The free space.</param>

@@ -46,6 +46,9 @@ public enum RefusalReason
     /// <summary>The command would take the store over this node's own size limit (<c>--quota</c>). The server checks the node's quota before it passes a
     /// command to the replica.</summary>
     NodeQuota,
+
+    /// <summary>This node's files are not at their paths.</summary>
+    FilesLost,
 }
 
 /// <summary>The outcome of a write.</summary>

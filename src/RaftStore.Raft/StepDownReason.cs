@@ -32,4 +32,7 @@ public enum StepDownReason
 
     /// <summary>The leader's entries reach no majority, although its heartbeats do.</summary>
     Stalled,
+
+    /// <summary>The leader's files are no longer at their paths.</summary>
+    FilesLost,
 }

@@ -58,6 +58,7 @@ public sealed class DataDirectory : IDisposable
 
     private readonly IFileSystem _files;
     private readonly IDisposable _lock;
+    private GuardedFileSystem? _guard;
 
     private DataDirectory(IFileSystem files, string path, IDisposable held, NodeIdentity? identity)
     {
@@ -93,9 +94,10 @@ public sealed class DataDirectory : IDisposable
     public string SnapshotPath => DurableFiles.Combine(Path, SnapshotsName);
 
     /// <summary>Marks this node's state as corrupt. The marker survives a restart.</summary>
-    public QuarantineMarker Quarantine => new(_files, Path);
+    public QuarantineMarker Quarantine => new(Files, Path);
 
-    /// <summary>True if <see cref="MarkAsOlderCopy"/> was called since the directory's contents were last replaced or erased.</summary>
+    /// <summary>True if <see cref="MarkAsOlderCopy"/> was called since the directory's contents were last replaced or erased, or if a node ended
+    /// before it had written its lost files again.</summary>
     public bool IsOlderCopy => _files.FileExists(DurableFiles.Combine(Path, OlderCopyName));
 
     /// <summary>The node's identity; null while the directory is empty.</summary>
@@ -105,20 +107,34 @@ public sealed class DataDirectory : IDisposable
     /// <see cref="CommitReplacement"/>.</summary>
     public string ReplacementPath => DurableFiles.Combine(Path, DirectoryReplacement.TemporaryName);
 
+    private IFileSystem Files => _guard ?? _files;
+
+    /// <summary>Returns the file system through which a running node must use this directory, so that its files stay at their paths. It is valid until this
+    /// object is disposed. The directory must have an identity.</summary>
+    public GuardedFileSystem Guard()
+    {
+        if (_guard is null)
+        {
+            _guard = new GuardedFileSystem(
+                _files, Path, DurableFiles.Combine(Path, LockName), _lock, DurableFiles.Combine(Path, OlderCopyName), [WalPath, SnapshotPath]);
+
+            // The guard keeps the files that were opened through it.
+            _guard.Open(DurableFiles.Combine(Path, IdentityFile.Name), FileOpenMode.Read).Dispose();
+        }
+
+        return _guard;
+    }
+
     /// <summary>The directory that receives the old contents during a replacement. The directory's name contains the new cluster's id.</summary>
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
-    /// <summary>Records durably that this directory does not have the member's latest state. The marker is an empty file, so it needs no data block on a full
-    /// disk.</summary>
+    /// <summary>Records durably that this directory does not have the member's latest state.</summary>
     /// <exception cref="StorageIoException">The marker may not have reached the disk.</exception>
     public void MarkAsOlderCopy()
     {
-        using (IFile marker = DurableFiles.CreateOrReplace(_files, DurableFiles.Combine(Path, OlderCopyName)))
-        {
-            marker.DataSync();
-        }
-
-        _files.SyncDirectory(Path);
+        // The guard uses the same marker, and would remove it at the end of a rewrite.
+        _guard?.Stop();
+        DurableFiles.CreateEmpty(_files, Path, DurableFiles.Combine(Path, OlderCopyName));
     }
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
@@ -162,7 +178,7 @@ public sealed class DataDirectory : IDisposable
             BeginLog(identity.Cluster);
         }
 
-        DurableFiles.Replace(_files, Path, IdentityFile.Name, IdentityFile.Encode(identity));
+        DurableFiles.Replace(Files, Path, IdentityFile.Name, IdentityFile.Encode(identity));
         Identity = identity;
     }
 
@@ -189,7 +205,11 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _lock.Dispose();
+    public void Dispose()
+    {
+        _guard?.Dispose();
+        _lock.Dispose();
+    }
 
     /// <summary>Finds a component of the path that is a file instead of a directory; null if there is none.</summary>
     private static string? FindBlockingFile(IFileSystem files, string path)

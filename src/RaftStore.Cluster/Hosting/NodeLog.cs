@@ -76,6 +76,22 @@ internal static partial class NodeLog
         + "to replace it; until then the node could not restart. Check the disk (dmesg, smartctl)")]
     public static partial void LogDamaged(ILogger log, long beforeIndex, string reason, long term, long appliedIndex);
 
+    [LoggerMessage(2390, LogLevel.Error,
+        "{Path} has vanished (term {Term}, applied index {AppliedIndex}). This node does not acknowledge or vote until it has written its files again. Do "
+        + "not kill it meanwhile")]
+    public static partial void FilesLost(ILogger log, string path, long term, long appliedIndex);
+
+    [LoggerMessage(2391, LogLevel.Error,
+        "{Path} has vanished, and this node cannot write its files again: {Obstacle}. It stays out of service. Do not stop it before you have saved its "
+        + "state: kvctl snapshot save rescue.snap --consistency stale --endpoints {Url} (term {Term}, applied index {AppliedIndex}). See 'Files have "
+        + "vanished' in docs/troubleshooting.md")]
+    public static partial void FilesStayLost(ILogger log, string path, string obstacle, string url, long term, long appliedIndex);
+
+    [LoggerMessage(2392, LogLevel.Warning,
+        "{Path} had vanished. All files are at their paths again, and nothing is lost (term {Term}, applied index {AppliedIndex}). Find the program that "
+        + "did this, and keep it out of the data directory")]
+    public static partial void FilesRepaired(ILogger log, string path, long term, long appliedIndex);
+
     [LoggerMessage(2304, LogLevel.Error,
         "The disk of {Directory} is full (durable index {DurableIndex}, term {Term}). The cluster refuses puts if too few members have space; reads, deletions "
         + "and compactions still work. Delete keys and compact, or free space on that disk")]

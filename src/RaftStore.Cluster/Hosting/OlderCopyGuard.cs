@@ -16,7 +16,8 @@ internal static class OlderCopyGuard
     {
         if (directory is { Identity: not null, IsOlderCopy: true })
         {
-            throw Describe(settings, "an earlier run lacked entries that it had acknowledged, or was refused as a member's second process");
+            throw Describe(settings,
+                "an earlier run lacked entries that it had acknowledged, ended while its files were missing, or was refused as a member's second process");
         }
     }
 
@@ -46,5 +47,5 @@ internal static class OlderCopyGuard
         settings.DataPath, -1, $"{finding}: the directory is a clone or an older copy, or its disk lost data that it had confirmed",
         $"The node may have forgotten its votes, so {settings.Name} must not run with this directory. Delete a clone. Otherwise run kvctl member replace "
             + $"{settings.Name} --peer {settings.PeerAdvertise}, and start the node with an empty directory. If you put the member's latest state here, "
-            + $"delete the file {DataDirectory.OlderCopyName}");
+            + $"delete the file {DataDirectory.OlderCopyName}. If no majority is left, see raftstore recover --data {settings.DataPath} --dry-run");
 }

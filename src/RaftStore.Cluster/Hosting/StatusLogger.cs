@@ -18,6 +18,7 @@ internal sealed class StatusLogger
     private readonly Func<NodeId, string?> _nameOf;
     private readonly string _name;
     private readonly string _directory;
+    private readonly string _clientUrl;
     private readonly ILogger _log;
     private readonly Action<string> _onRemoved;
     private readonly LeaderChangeFilter _leaderChanges;
@@ -35,6 +36,7 @@ internal sealed class StatusLogger
         _replica = replica;
         _nameOf = nameOf;
         _directory = settings.DataPath;
+        _clientUrl = settings.Advertise;
         _log = log;
         _onRemoved = onRemoved;
         _quota = new QuotaAlarm(log, settings.QuotaBytes);
@@ -130,6 +132,7 @@ internal sealed class StatusLogger
         }
 
         NoteState(before, now);
+        NoteFiles(before, now);
         NoteSmallMembers(before, now);
         if (now.SnapshotIndex != before.SnapshotIndex)
         {
@@ -179,6 +182,7 @@ internal sealed class StatusLogger
         StepDownReason.SlowLinks => "its links to the other voters are slow, and another voter reaches a quorum much faster",
         StepDownReason.Priority => "a member with a higher --leader-priority is healthy",
         StepDownReason.Stalled => "its entries reached no majority, although its heartbeats did",
+        StepDownReason.FilesLost => "its files had vanished",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
     };
 
@@ -195,6 +199,28 @@ internal sealed class StatusLogger
         else if (now.Repair.Stage != before.Repair.Stage)
         {
             NodeLog.Repairing(_log, now.Repair.Stage, now.Repair.Index, now.Repair.ReceivedBytes, now.Repair.LengthBytes, now.Term, now.AppliedIndex);
+        }
+    }
+
+    private void NoteFiles(NodeStatus before, NodeStatus now)
+    {
+        if (now.RepairedFiles is { } repaired && !ReferenceEquals(repaired, before.RepairedFiles))
+        {
+            NodeLog.FilesRepaired(_log, repaired.Path, now.Term, now.AppliedIndex);
+        }
+
+        if (now.LostFiles is not { } lost || lost == before.LostFiles)
+        {
+            return;
+        }
+
+        if (lost.Obstacle is null)
+        {
+            NodeLog.FilesLost(_log, lost.Path, now.Term, now.AppliedIndex);
+        }
+        else
+        {
+            NodeLog.FilesStayLost(_log, lost.Path, lost.Obstacle, _clientUrl, now.Term, now.AppliedIndex);
         }
     }
 

@@ -38,8 +38,23 @@ internal sealed class LoopContext
     /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
     public SnapshotLoadStatus? Loading { get; set; }
 
+    /// <inheritdoc cref="NodeStatus.LostFiles"/>
+    public LostFiles? LostFiles { get; set; }
+
+    /// <inheritdoc cref="NodeStatus.RepairedFiles"/>
+    public LostFiles? RepairedFiles { get; set; }
+
+    /// <summary>True if the state in memory is complete and not known to be wrong.</summary>
+    public bool HasGoodState => Loading is null && Divergence is null;
+
     /// <summary>Why reads of this node's state are refused; <see cref="RefusalReason.None"/> if reads are allowed.</summary>
-    public RefusalReason StateRefusal => Loading is not null ? RefusalReason.Loading : Divergence is not null ? RefusalReason.Diverged : RefusalReason.None;
+    public RefusalReason StateRefusal => this switch
+    {
+        { Loading: not null } => RefusalReason.Loading,
+        { Divergence: not null } => RefusalReason.Diverged,
+        { LostFiles: not null } => RefusalReason.FilesLost,
+        _ => RefusalReason.None,
+    };
 
     /// <summary>The last damaged snapshot from another node; null if there was none.</summary>
     public RefusedSnapshot? RefusedSnapshot { get; set; }
@@ -79,7 +94,7 @@ internal sealed class LoopContext
     public RequestTrace? ContinueTrace(ActivityContext parent) =>
         IsTracing ? new RequestTrace(Options.Observer!.Tracing!, parent, Core.Configuration.Find(Self)?.Name) : null;
 
-    /// <summary>Tells the Raft core whether this node's state machine is usable. A node must not lead while its state is corrupt or is being loaded.</summary>
+    /// <summary>Tells the Raft core whether this node may lead. It must not while its state is corrupt or is being loaded, or its files are lost.</summary>
     public void StateChanged()
     {
         if (StateRefusal == RefusalReason.None)
@@ -88,7 +103,7 @@ internal sealed class LoopContext
         }
         else
         {
-            Core.ForbidLeading();
+            Core.ForbidLeading(HasGoodState ? StepDownReason.FilesLost : StepDownReason.StateCorrupt);
         }
     }
 

@@ -8,6 +8,9 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, NodeCo
 {
     private readonly List<Heartbeat> _announcements = [];
 
+    /// <summary>While true, votes and acknowledgements are dropped, as if the network had lost them. The others then do without this node.</summary>
+    public bool WithholdsPromises { get; set; }
+
     /// <summary>Holds a heartbeat that only announces a commit until <see cref="Flush"/>, because a forward response may make it redundant.</summary>
     public void Defer(Heartbeat announcement) => _announcements.Add(announcement);
 
@@ -31,6 +34,11 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, NodeCo
     /// <returns>False if the message was certainly not sent.</returns>
     public bool Send(Message message)
     {
+        if (WithholdsPromises && message is PreVoteResponse or VoteResponse or AppendEntriesResponse or HeartbeatResponse or InstallSnapshotResponse)
+        {
+            return false;
+        }
+
         PeerFrame frame = MessageEncoder.Encode(cluster, message, out PeerChannel channel);
         return Send(message.To, channel, frame);
     }

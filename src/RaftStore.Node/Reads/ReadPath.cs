@@ -66,6 +66,12 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
             return;
         }
 
+        if (context.LostFiles is not null)
+        {
+            Finish(read, RefusalReason.FilesLost);
+            return;
+        }
+
         if (leaderless.HasExpired && !read.WaitsForLeader)
         {
             Finish(read, RefusalReason.NoLeader);

@@ -14,6 +14,7 @@ public sealed record RecoveredNode(NodeInitialState Start, WriteAheadLog Log, Re
 public static class NodeRecovery
 {
     /// <summary>Recovers a node of a formed cluster.</summary>
+    /// <param name="directory">The open directory. It holds the node's files open, so dispose of it only after the log.</param>
     /// <param name="nowMs">Monotonic milliseconds, on the same clock as <see cref="Runtime.Replica.RunOnce"/>.</param>
     /// <param name="microseconds">A monotonic clock for the measurements of the log writer and the event loop.</param>
     /// <param name="report">Called periodically with the progress; may be null.</param>
@@ -25,7 +26,8 @@ public static class NodeRecovery
         IFileSystem files, DataDirectory directory, NodeIdentity identity, WalOptions wal, long nowMs, Func<long> microseconds,
             Action<RecoveryProgress>? report = null, long logCacheBytes = RaftOptions.DefaultCatchUpBytes)
     {
-        SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster);
+        GuardedFileSystem guarded = directory.Guard();
+        SnapshotStore snapshots = SnapshotStore.OpenReadOnly(guarded, directory.SnapshotPath, identity.Cluster);
         StateReplay replay = new(snapshots, identity.InitialMembers, logCacheBytes, report)
         {
             Checkpoint = ReadCheckpoint(files, directory, identity),
@@ -40,7 +42,7 @@ public static class NodeRecovery
                 snapshots.PrepareForWriting();
             },
         };
-        WriteAheadLog log = WriteAheadLog.Open(files, directory.WalPath, identity.Cluster, wal, replay.Snapshot, out RecoveredLog found, sink);
+        WriteAheadLog log = WriteAheadLog.Open(guarded, directory.WalPath, identity.Cluster, wal, replay.Snapshot, out RecoveredLog found, sink);
         try
         {
             found = replay.ApplyUpToCheckpoint(found);
@@ -71,7 +73,7 @@ public static class NodeRecovery
             NowMs = nowMs,
         };
         return new RecoveredNode(
-            new NodeInitialState(initial, replay.Store, new LogWriter(log, microseconds), snapshots, directory.Quarantine,
+            new NodeInitialState(initial, replay.Store, new LogWriter(log, microseconds) { Files = guarded }, snapshots, directory.Quarantine,
                 identity.InitialMembers, microseconds),
             log, found);
     }

@@ -58,6 +58,7 @@ internal sealed class LoopComponents
         AdminRouter router = new(context, leaderless, _rpc, admin);
         InOrder =
         [
+            new LostFilesMonitor(context, start.Log.Files),
             new CoreInputHandler(context, _log, _held),
             LeaderClock,
             leaderless,

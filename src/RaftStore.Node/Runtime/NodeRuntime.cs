@@ -12,7 +12,7 @@ public sealed class NodeRuntime : IDisposable
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
     private const int PollMs = 10;
 
-    /// <summary>The log's thread is woken when there is work. It also wakes up after this timeout, in case it missed a signal.</summary>
+    /// <summary>The log's thread is woken when there is work. It also wakes up after this timeout, to check the node's files.</summary>
     private const int IdleWaitMs = 1000;
 
     /// <summary>If no write completes for this long, <see cref="Stop"/> assumes that the disk is hung. A sync takes milliseconds, or a second or two on a bad
@@ -65,6 +65,13 @@ public sealed class NodeRuntime : IDisposable
                 ? _clock.NowMs
                 : throw new OperationCanceledException("The node is stopping; its snapshot was not finished.");
         };
+        _log.Files?.Pause = () =>
+        {
+            if (_workersStopped.Wait(IdleWaitMs))
+            {
+                throw new OperationCanceledException("The node is stopping; its files are still lost.");
+            }
+        };
         _replica.SnapshotWorker.Reclaim = tuning is null ? null : tuning.CollectGarbage;
         _loopThread = MakeThread("raftstore-loop", RunEventLoop);
         _logThread = MakeThread("raftstore-log", WriteLog);
@@ -84,6 +91,9 @@ public sealed class NodeRuntime : IDisposable
     public static bool IsEventLoopThread => _isEventLoopThread;
 
     private bool IsFatal => Volatile.Read(ref _isFatal) != 0;
+
+    /// <summary>A number that changes while the disk makes progress.</summary>
+    private int DiskProgress => Volatile.Read(ref _writesFinished) + (_log.Files?.Progress ?? 0);
 
     /// <summary>Starts the threads.</summary>
     public void Start()
@@ -134,13 +144,13 @@ public sealed class NodeRuntime : IDisposable
     private bool JoinUnlessDiskHangs(Thread thread)
     {
         // Count the Join attempts instead of reading a clock. If the timeout used a clock, a suspended process would look like a hung disk.
-        int finished = Volatile.Read(ref _writesFinished);
+        int finished = DiskProgress;
         int waits = 0;
         while (thread != Thread.CurrentThread && !thread.Join(PollMs))
         {
-            if (finished != Volatile.Read(ref _writesFinished))
+            if (finished != DiskProgress)
             {
-                finished = Volatile.Read(ref _writesFinished);
+                finished = DiskProgress;
                 waits = 0;
             }
             else if (++waits > DiskHangMs / PollMs)
@@ -166,7 +176,7 @@ public sealed class NodeRuntime : IDisposable
         }
         catch (OperationCanceledException)
         {
-            // The snapshot thread was stopped while writing. The node deletes the unfinished snapshot file when it restarts.
+            // The thread was stopped while it wrote a snapshot, or waited for lost files. The node deletes unfinished files when it restarts.
         }
     }
 
@@ -217,6 +227,8 @@ public sealed class NodeRuntime : IDisposable
             }
             else if (isLast)
             {
+                // This is the last chance for files that have just vanished.
+                _log.Files?.Check();
                 return;
             }
             else

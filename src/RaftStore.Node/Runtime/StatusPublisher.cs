@@ -57,6 +57,7 @@ internal sealed class StatusPublisher
             && ReferenceEquals(old.RefusedSnapshot, _context.RefusedSnapshot)
             && ReferenceEquals(old.DamagedSnapshot, _context.DamagedSnapshot)
             && ReferenceEquals(old.DamagedLog, _context.DamagedLog)
+            && ReferenceEquals(old.LostFiles, _context.LostFiles) && ReferenceEquals(old.RepairedFiles, _context.RepairedFiles)
             && old.HasDiskAlarm == HasDiskAlarm() && old.DiskCompactedRevision == _context.DiskCompactedRevision
             && old.HasMemory != _context.IsLowOnMemory
             && old.SmallMembers == _context.SmallMembers
@@ -114,12 +115,16 @@ internal sealed class StatusPublisher
             RefusedSnapshot = _context.RefusedSnapshot,
             DamagedSnapshot = _context.DamagedSnapshot,
             DamagedLog = _context.DamagedLog,
+            LostFiles = _context.LostFiles,
+            RepairedFiles = _context.RepairedFiles,
             Repair = _repair.Status,
         };
     }
 
-    // Do not advertise a new leader until it has applied all entries of earlier terms.
-    private NodeId VisibleLeader() => _context.IsLeader && !_context.Core.IsEstablishedLeader ? NodeId.None : _context.Core.Leader;
+    // Do not advertise a new leader until it has applied all entries of earlier terms. A node without its files gets no more entries from its leader, so its
+    // watchers must learn that it is cut off.
+    private NodeId VisibleLeader() =>
+        _context.LostFiles is not null || (_context.IsLeader && !_context.Core.IsEstablishedLeader) ? NodeId.None : _context.Core.Leader;
 
     private bool IsChangingLeader() => _context.Core.ExpectsLeader && VisibleLeader().IsNone;
 

@@ -233,7 +233,7 @@ internal sealed class SnapshotScheduler(
     }
 
     /// <summary>Captures the current state with its metadata. Returns null if the state must not be used.</summary>
-    private CapturedState? Capture(ReaderKind kind) => context.StateRefusal == RefusalReason.None && applier.Store?.OpenReader(kind) is { } reader
+    private CapturedState? Capture(ReaderKind kind) => context.HasGoodState && applier.Store?.OpenReader(kind) is { } reader
         ? new(reader, new SnapshotMetadata(applier.Last, applier.ClusterTimeMs, context.Core.AppliedConfiguration, LengthBytes: 0), applier.Dropped)
         : null;
 

@@ -234,12 +234,12 @@ public sealed partial class RaftNode
         return _role != before;
     }
 
-    /// <summary>Call this when the state machine is corrupt but the log is intact. After this call, the node still votes and replicates the log, but does not
-    /// act as leader.</summary>
-    public void ForbidLeading()
+    /// <summary>Call this when the state machine is corrupt, or the node is otherwise unfit to lead. After this call, the node still votes and replicates the
+    /// log, but does not act as leader.</summary>
+    public void ForbidLeading(StepDownReason reason = StepDownReason.StateCorrupt)
     {
         _state.MayLead = false;
-        _state.StepDownReason = StepDownReason.StateCorrupt;
+        _state.StepDownReason = reason;
         Become(_role.Kind == RaftRole.Follower ? _role : new Follower(_state));
     }
 

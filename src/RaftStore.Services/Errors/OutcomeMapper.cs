@@ -168,6 +168,8 @@ internal static class OutcomeMapper
             + "memory (its /v1/status shows the limit)."),
         RefusalReason.Diverged => Diverged(),
         RefusalReason.Loading => Loading(),
+        RefusalReason.FilesLost => new Problem(ProblemType.NotCaughtUp,
+            "Files of this node have vanished, so it is out of service until it has written them again. Ask another node; this node's log says more."),
         RefusalReason.ShuttingDown => ShuttingDown(),
         RefusalReason.TimedOut when isWrite => new Problem(ProblemType.NotProposed,
             "The cluster was too busy to begin with this write, so nothing was written. Try again."),

@@ -40,6 +40,18 @@ internal static class DurableFiles
         files.SyncDirectory(directory);
     }
 
+    /// <summary>Creates an empty file durably, unless it exists. An empty file needs no data block on a full disk.</summary>
+    /// <param name="directory">The directory that holds the file.</param>
+    internal static void CreateEmpty(IFileSystem files, string directory, string path)
+    {
+        using (IFile file = files.Open(path, files.FileExists(path) ? FileOpenMode.ReadWrite : FileOpenMode.CreateNew))
+        {
+            file.DataSync();
+        }
+
+        files.SyncDirectory(directory);
+    }
+
     /// <summary>Creates a temporary file. A leftover file with the same name is replaced.</summary>
     internal static IFile CreateOrReplace(IFileSystem files, string path)
     {

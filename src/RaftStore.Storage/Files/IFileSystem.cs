@@ -14,6 +14,16 @@ public enum FileOpenMode
     CreateNew,
 }
 
+/// <summary>Tells a file or directory from all others that exist at the same time, whatever their names.</summary>
+/// <param name="Device">The number of the volume.</param>
+/// <param name="Inode">The number of the file on that volume; 0 if the file system cannot tell.</param>
+public readonly record struct FileId(ulong Device, ulong Inode);
+
+/// <summary>What a path leads to.</summary>
+/// <param name="Id">Which file or directory it is.</param>
+/// <param name="LengthBytes">The file's length; meaningless for a directory.</param>
+public readonly record struct FileStatus(FileId Id, long LengthBytes);
+
 /// <summary>The file operations that RaftStore needs. <see cref="FileSystems.Default"/> is the local disk. Paths are absolute or relative, and <c>/</c>
 /// separates their parts.</summary>
 /// <remarks>An implementation must report every error, especially a failed sync. Failures are <see cref="StorageIoException"/>, which includes the operation,
@@ -28,6 +38,9 @@ public interface IFileSystem
 
     /// <summary>True if a directory of that name exists.</summary>
     bool DirectoryExists(string path);
+
+    /// <summary>Describes the file or directory at a path, following symbolic links; null if there is none.</summary>
+    FileStatus? Stat(string path);
 
     /// <summary>Creates a directory with mode 0700, and its missing parents. Does nothing if the directory exists.</summary>
     void CreateDirectory(string path);

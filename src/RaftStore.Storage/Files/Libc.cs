@@ -23,6 +23,12 @@ internal static partial class Libc
     /// <summary>STATX_TYPE.</summary>
     internal const uint FileType = 1;
 
+    /// <summary>STATX_INO and STATX_SIZE. Asking for a file's times would make newer kernels store them more precisely at its next write.</summary>
+    internal const uint InodeAndSize = 0x300;
+
+    /// <summary>The size of <c>struct statx</c>.</summary>
+    internal const int StatXBytes = 256;
+
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int Open(string path, int flags, uint mode);
 

@@ -9,6 +9,7 @@ public sealed class MemoryFileSystem : IFileSystem
     /// <summary>Files and directories by path. The value is null for a directory.</summary>
     private readonly SortedDictionary<string, FileContent?> _entries = new(StringComparer.Ordinal) { [""] = null, ["."] = null };
     private readonly HashSet<FileContent> _locked = [];
+    private ulong _lastInode;
 
     /// <summary>Maximum bytes of all files together. A write beyond this limit fails as on a full disk. Unlimited by default.</summary>
     public long CapacityBytes { get; set; } = long.MaxValue;
@@ -32,6 +33,20 @@ public sealed class MemoryFileSystem : IFileSystem
 
     /// <inheritdoc/>
     public bool DirectoryExists(string path) => Locked(() => _entries.TryGetValue(KeyOf(path), out FileContent? content) && content is null);
+
+    /// <inheritdoc/>
+    public FileStatus? Stat(string path)
+    {
+        lock (_gate)
+        {
+            if (!_entries.TryGetValue(KeyOf(path), out FileContent? content))
+            {
+                return null;
+            }
+
+            return new FileStatus(new FileId(Device: 0, content?.Inode ?? 0), content?.Length ?? 0);
+        }
+    }
 
     /// <inheritdoc/>
     public void CreateDirectory(string path)
@@ -126,7 +141,7 @@ public sealed class MemoryFileSystem : IFileSystem
     {
         Require(DirectoryExists(ParentOf(KeyOf(path))), "open", path, Errno.NoEntry);
         Require(!_entries.ContainsKey(KeyOf(path)), "open", path, Errno.AlreadyExists);
-        return _entries[KeyOf(path)] = new FileContent();
+        return _entries[KeyOf(path)] = new FileContent { Inode = ++_lastInode };
     }
 
     private FileContent ContentOf(string operation, string path)
@@ -148,6 +163,8 @@ public sealed class MemoryFileSystem : IFileSystem
     private sealed class FileContent
     {
         private byte[] _start = [];
+
+        public ulong Inode { get; init; }
 
         public long Length { get; private set; }
 

@@ -9,6 +9,7 @@ namespace RaftStore.Storage.Files;
 /// <list type="bullet">
 /// <item>Directories cannot be synced. A power failure may undo the creation, rename or removal of a file, and so lose acknowledged writes or a vote.</item>
 /// <item>On Unix, the library's flush returns normally when <c>fsync</c> fails. A node may acknowledge a write that never reached the disk.</item>
+/// <item>Files have no <see cref="FileId"/>, so a running node notices a missing file, but not one that was replaced.</item>
 /// <item>On Windows, a rename may not be atomic, and it fails if its target is open. Files inherit the permissions of their directory.</item>
 /// <item><see cref="TryLock"/> has no effect on Unix if <c>DOTNET_SYSTEM_IO_DISABLEFILELOCKING</c> is set.</item> </list> </remarks>
 public sealed class PortableFileSystem : IFileSystem
@@ -32,6 +33,14 @@ public sealed class PortableFileSystem : IFileSystem
 
     /// <inheritdoc/>
     public bool DirectoryExists(string path) => IsDirectory(path) == true;
+
+    /// <inheritdoc/>
+    public FileStatus? Stat(string path) => IsDirectory(path) switch
+    {
+        null => null,
+        true => default(FileStatus),
+        false => new FileStatus(default, Run("stat", path, () => new FileInfo(path).Length)),
+    };
 
     /// <inheritdoc/>
     public void CreateDirectory(string path) => Run("mkdir", path, () =>

@@ -1,4 +1,3 @@
-using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;

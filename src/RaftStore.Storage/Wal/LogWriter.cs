@@ -26,6 +26,10 @@ public sealed class LogWriter
     /// <summary>Maximum bytes per sync. Limiting the bytes per sync keeps each sync short, so that a slow disk is not mistaken for a hung disk.</summary>
     private const long MaxSyncBytes = 4 << 20;
 
+    /// <summary>How often a busy log checks that the node's files are at their paths, in microseconds. A check before every sync would slow down each
+    /// write.</summary>
+    private const long FileCheckMicroseconds = 100_000;
+
     private readonly WriteAheadLog _log;
     private readonly Func<long> _microseconds;
     private readonly object _gate = new();
@@ -39,6 +43,7 @@ public sealed class LogWriter
     private bool _stopped;
     private int _waiting;
     private long _spareNotBefore = long.MinValue;
+    private long _nextFileCheck = long.MinValue;
     private bool _wantsSpare;
     private bool _isDiskFull;
     private bool _isPreallocating;
@@ -62,6 +67,10 @@ public sealed class LogWriter
 
     /// <summary>Reads the log while it is being written.</summary>
     public LogReader Reader => _log.Reader;
+
+    /// <summary>The guard of the node's files; null for none. <see cref="RunOnce"/> lets it check them, so call that method regularly even without work.
+    /// Nothing is written or reported while files are lost.</summary>
+    public GuardedFileSystem? Files { get; init; }
 
     /// <summary>True if <see cref="RunOnce"/> has something to do.</summary>
     public bool HasWork
@@ -112,7 +121,9 @@ public sealed class LogWriter
         set => Volatile.Write(ref _minFreeBytes, value);
     }
 
-    private bool HasWorkLocked => _queue.Count > 0 || _checkpoint is not null || HasHousekeepingLocked;
+    private bool HasWorkLocked => Files?.Loss is null ? _queue.Count > 0 || _checkpoint is not null || HasHousekeepingLocked : IsFileCheckDue;
+
+    private bool IsFileCheckDue => _microseconds() >= Volatile.Read(ref _nextFileCheck);
 
     private bool HasHousekeepingLocked => _purgeIndex > 0 || _mustRelease
         || (_wantsSpare && _microseconds() >= _spareNotBefore);
@@ -191,6 +202,11 @@ public sealed class LogWriter
     public LogCompletion? RunOnce()
     {
         _log.CheckUsable();
+        if (!AreFilesInPlace())
+        {
+            return null;
+        }
+
         long purgeIndex;
         long neededAfter;
         bool mustRelease;
@@ -256,6 +272,17 @@ public sealed class LogWriter
         }
 
         return bytes;
+    }
+
+    private bool AreFilesInPlace()
+    {
+        if (Files is not null && IsFileCheckDue)
+        {
+            Files.Check();
+            Volatile.Write(ref _nextFileCheck, _microseconds() + FileCheckMicroseconds);
+        }
+
+        return Files?.Loss is null;
     }
 
     private void TakeLocked()

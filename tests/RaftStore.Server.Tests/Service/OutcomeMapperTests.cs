@@ -17,6 +17,7 @@ public sealed class OutcomeMapperTests
     [InlineData(RefusalReason.ShuttingDown, "shutting-down", 503)]
     [InlineData(RefusalReason.DiskFull, "disk-full", 507)]
     [InlineData(RefusalReason.Diverged, "diverged", 503)]
+    [InlineData(RefusalReason.FilesLost, "not-caught-up", 503)]
     [InlineData(RefusalReason.TimedOut, "not-proposed", 503)]
     public void Write_NotApplied_SaysSo(RefusalReason reason, string name, int status)
     {

@@ -23,6 +23,8 @@ internal sealed class DurableFileSystemView(SimulatedDirectory root) : IFileSyst
 
     public IReadOnlyList<string> ListDirectories(string directory) => List<SimulatedDirectory>(directory);
 
+    public FileStatus? Stat(string path) => throw new NotSupportedException("no node runs on a view");
+
     public void CreateDirectory(string path) => throw ReadOnly();
 
     public void Rename(string from, string to) => throw ReadOnly();

@@ -4,6 +4,9 @@ namespace RaftStore.Simulation.Disk;
 /// <see cref="SimulatedDirectory"/>.</summary>
 internal sealed class SimulatedDirectory
 {
+    /// <summary>Tells this directory from the others on its disk; null until somebody asks.</summary>
+    public ulong? Inode { get; set; }
+
     /// <summary>The names that are visible to programs.</summary>
     public SortedDictionary<string, object> Names { get; } = new(StringComparer.Ordinal);
 

@@ -21,6 +21,7 @@ public class SimulatedDisk : IFileSystem
     private long _operationsUntilError = -1;
     private int _errno;
     private long _errorsLeft;
+    private ulong _lastInode;
 
     /// <summary>An empty disk.</summary>
     public SimulatedDisk(RandomStream random) => Random = random;
@@ -126,6 +127,21 @@ public class SimulatedDisk : IFileSystem
         ((SimulatedFile)Find(path)!).Damage(offsetBytes, bytes);
     }
 
+    /// <summary>Another program removes what is at a path, or puts something else there. The system then writes everything to the disk.</summary>
+    /// <param name="replacement">A file or a directory; null for none.</param>
+    /// <returns>What was at the path. Open files stay usable.</returns>
+    internal object? Exchange(string path, object? replacement)
+    {
+        DurableVersion++;
+        AllFiles().ForEach(file => file.Sync());
+        object? old = Find(path);
+        SimulatedDirectory parent = DirectoryAt(ParentOf(path), path);
+        Change(new DirectoryEntryChange(parent, NameOf(path), replacement is null ? null : parent, NameOf(path), replacement));
+        _pendingNames.ForEach(change => change.Keep());
+        _pendingNames.Clear();
+        return old;
+    }
+
     /// <summary>A view of what <see cref="CopyDurable"/> would copy. The view is valid only until the disk is next used.</summary>
     internal DurableFileSystemView Durable => new(_root);
 
@@ -184,6 +200,22 @@ public class SimulatedDisk : IFileSystem
 
     /// <inheritdoc/>
     public bool DirectoryExists(string path) => Find(path) is SimulatedDirectory;
+
+    /// <inheritdoc/>
+    public virtual FileStatus? Stat(string path)
+    {
+        switch (Find(path))
+        {
+            case SimulatedFile file:
+                file.Inode ??= ++_lastInode;
+                return new FileStatus(new FileId(Device: 0, file.Inode.Value), file.LengthBytes);
+            case SimulatedDirectory directory:
+                directory.Inode ??= ++_lastInode;
+                return new FileStatus(new FileId(Device: 0, directory.Inode.Value), LengthBytes: 0);
+            default:
+                return null;
+        }
+    }
 
     /// <inheritdoc/>
     public void CreateDirectory(string path)

@@ -26,6 +26,9 @@ internal sealed class SimulatedFile
 
     private readonly List<int> _taken = [];
 
+    /// <summary>Tells this file from the others on its disk; null until somebody asks.</summary>
+    public ulong? Inode { get; set; }
+
     /// <summary>The visible length, in bytes.</summary>
     public int LengthBytes { get; private set; }
 

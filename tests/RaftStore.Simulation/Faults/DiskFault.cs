@@ -63,6 +63,12 @@ internal sealed class DiskFault(SimulatedWorld world, MembershipWorkload members
         try
         {
             work();
+            if (machine.Disk.IoErrors > 0 && machine.Directory.Guard().Loss is not null)
+            {
+                // The node keeps running, so that its state can be saved.
+                machine.Kill("its files cannot be written again");
+                return false;
+            }
 
             // If a disk error caused no exception, the process retried or ignored it. Continuing after a disk error is unsafe, because the disk's contents are
             // unknown.

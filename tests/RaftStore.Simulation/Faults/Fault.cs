@@ -45,6 +45,10 @@ public sealed class Fault
 
     public static readonly Fault DiskDamage = Repeated("disk-damage", 6_000, world => world.Disks.Rot, WorldParts.KnownMembers);
     public static readonly Fault DiskLoss = Repeated("disk-loss", 5_000, world => world.Membership.Wipe, WorldParts.KnownMembers);
+
+    public static readonly Fault FileLoss =
+        Repeated("file-loss", 2_000, world => new FileLossFault(world).Strike, WorldParts.KnownMembers | WorldParts.ModelClients);
+
     public static readonly Fault Membership = new("membership", 1_000, (world, _) => world.Membership.StartOperators(), WorldParts.KnownMembers);
     public static readonly Fault FalseHashes = Once("false-hashes", 1, world => new HashFault(world).Start(), WorldParts.KnownMembers);
     public static readonly Fault CorruptState = Once("corrupt-state", 1, world => new StateFault(world).Start(), WorldParts.ModelClients);

@@ -129,6 +129,7 @@ public sealed record FaultProfile
             .With(Fault.DiskDamage, mayQuarantine ? 0 : Sometimes(disks, 2_000, 10_000))
             .With(Fault.ForgedMessage, intruder.OneIn(2) ? (int)intruder.Between(50, 2_000) : 0)
             .WithIf(mayQuarantine, random.OneIn(2) ? Fault.FalseHashes : Fault.CorruptState)
+            .WithIf(!mayQuarantine && seed % 28 is 0 or 14 or 19, Fault.FileLoss)
             .WithIf(profile.Zones > 0, Fault.Zone)
             .WithIf(!new RandomStream(seed, "slow leader").OneIn(2), Fault.SlowLeader)
             .WithIf(seed % 28 is 9 or 27 && profile.Has(Fault.Links), Fault.LargeFrames);
@@ -154,7 +155,7 @@ public sealed record FaultProfile
     public FaultProfile Add(Fault fault)
     {
         Fault[] quarantines = [Fault.FalseHashes, Fault.CorruptState];
-        Fault[] changesOfMembers = [Fault.Membership, Fault.DiskLoss, Fault.DiskDamage];
+        Fault[] changesOfMembers = [Fault.Membership, Fault.DiskLoss, Fault.DiskDamage, Fault.FileLoss];
         FaultProfile profile = this with { Services = Services is null ? null : Services with { HasMachineFaults = true } };
         if (quarantines.Contains(fault))
         {

@@ -23,6 +23,11 @@ internal static class Convergence
             return "a machine is quarantined";
         }
 
+        if (world.Machines.Any(machine => machine.HasLostFiles || machine.Replica?.Status.LostFiles is not null))
+        {
+            return "a machine's files are missing";
+        }
+
         (long index, Configuration members) = world.Invariants.CommittedConfiguration;
         if (members.IsJoint)
         {

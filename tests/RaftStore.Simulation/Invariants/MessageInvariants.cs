@@ -13,6 +13,14 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     public void Sent(SimulatedMachine sender, Message message)
     {
         ReadReplicaInvariants.Sent(sender, message, invariants.Coverage);
+
+        // The status is published after an iteration's messages, so it may still show a loss that has ended.
+        if (sender.Replica?.Status.LostFiles is not null && sender.Directory.Guard().Loss is not null)
+        {
+            SimAssert.That(message is not (VoteResponse or PreVoteResponse or AppendEntriesResponse or HeartbeatResponse or AppendEntries or Heartbeat),
+                $"{sender.Id} sends {message.GetType().Name}, although it knows that its files are missing");
+        }
+
         switch (message)
         {
             case VoteRequest request:

@@ -49,6 +49,12 @@ internal sealed class MachineWorkers
             _machine.Schedule(Math.Max(delayUs + _machine.DiskDelayUs, _machine.DiskHangsUntilUs - _world.Events.NowUs), _runLog);
         }
 
+        if (Log!.Files!.Loss is not null)
+        {
+            // In production, the other threads block until the files are back.
+            return;
+        }
+
         if (!_isSnapshotScheduled && _machine.Replica!.SnapshotWorker.HasWork)
         {
             _isSnapshotScheduled = true;

@@ -89,6 +89,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>True once the machine's disk was damaged. A node with a damaged disk may refuse to start.</summary>
     public bool IsDamaged { get; set; }
 
+    /// <summary>True from the moment that files vanish under the process until they are back, or the process ends.</summary>
+    public bool HasLostFiles { get; set; }
+
     /// <summary>True if the machine is running or may be started.</summary>
     public bool MayRun => !Id.IsNone && !IsWiped && !HasLeft && !IsOffForGood;
 
@@ -346,6 +349,12 @@ internal sealed class SimulatedMachine : IPeerTransport
     private void Boot()
     {
         _directory = DataDirectory.Open(Disk, DataPath);
+        if (IsDamaged && (_directory.IsOlderCopy || _directory.Identity is null))
+        {
+            // The product refuses the first. In the second, it starts a new node, which the cluster refuses.
+            throw new DataDirectoryException(DataPath, -1, "the last process ended while its files were missing");
+        }
+
         NodeIdentity identity = _directory.Identity ?? throw new SimulationFailureException($"machine {Id} lost its identity");
 
         // The log must hold the largest batch, and hostile clients write much more at once.

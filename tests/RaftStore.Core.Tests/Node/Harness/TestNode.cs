@@ -16,6 +16,7 @@ internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
 {
     private const string Directory = "data";
 
+    private DataDirectory? _directory;
     private WriteAheadLog? _log;
     private uint _starts;
     private long _wakeMs;
@@ -65,7 +66,8 @@ internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
     {
         _starts++;
         IsDiskStalled = IsWorkerStalled = IsPaused = false;
-        using DataDirectory directory = DataDirectory.Open(Disk, Directory);
+        _directory?.Dispose();
+        DataDirectory directory = _directory = DataDirectory.Open(Disk, Directory);
         if (directory.Identity is null)
         {
             Configuration members = JoinedWith ?? cluster.InitialMembers;
@@ -85,6 +87,8 @@ internal sealed class TestNode(TestCluster cluster, NodeId id) : IPeerTransport
     {
         _log!.Dispose();
         _log = null;
+        _directory!.Dispose();
+        _directory = null;
         cluster.ConnectionsLost(Id);
     }
 

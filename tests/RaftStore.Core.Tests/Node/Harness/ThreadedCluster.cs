@@ -50,6 +50,7 @@ internal sealed class ThreadedCluster : IDisposable
     public sealed class Machine(ThreadedCluster cluster, NodeId id) : IPeerTransport
     {
         private volatile Replica? _receiver;
+        private DataDirectory? _directory;
         private WriteAheadLog? _log;
 
         public NodeId Id { get; } = id;
@@ -67,7 +68,7 @@ internal sealed class ThreadedCluster : IDisposable
 
         public void Start(IProcessTuning? tuning = null)
         {
-            using DataDirectory directory = DataDirectory.Open(Disk, "data");
+            DataDirectory directory = _directory = DataDirectory.Open(Disk, "data");
             NodeIdentity identity = directory.Identity ?? new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, cluster._initialMembers);
             directory.WriteIdentity(identity);
             RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, identity, new WalOptions { SegmentBytes = 4 << 20 }, NodeClock.SystemMs,
@@ -101,6 +102,8 @@ internal sealed class ThreadedCluster : IDisposable
             Runtime = null;
             _log?.Dispose();
             _log = null;
+            _directory?.Dispose();
+            _directory = null;
         }
 
         public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)

@@ -228,7 +228,7 @@ public sealed class LeadershipPolicyTests
         Action cause = trouble switch
         {
             "draining" => preferred.Raft!.Drain,
-            "quarantined" => preferred.Raft!.ForbidLeading,
+            "quarantined" => () => preferred.Raft!.ForbidLeading(),
             "full" => () => preferred.Raft!.Capacity = new Capacity(InLog: false, InMemory: true),
             "disk hangs" => () => _cluster.HangingDisks.Add(preferred.Id),
             "behind" => () => preferred.Raft!.IsApplyPaused = true,

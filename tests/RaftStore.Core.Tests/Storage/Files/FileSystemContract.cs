@@ -29,6 +29,21 @@ public abstract class FileSystemContract : IDisposable
     }
 
     [Fact]
+    public void Stat_FileThatGrowsAndMoves_KeepsItsId()
+    {
+        using IFile file = _files.Open(_root + "/a", FileOpenMode.CreateNew);
+        FileId id = _files.Stat(_root + "/a")!.Value.Id;
+
+        file.Write(0, "abc"u8);
+        _files.Rename(_root + "/a", _root + "/b");
+
+        Assert.Equal(new FileStatus(id, 3), _files.Stat(_root + "/b"));
+        Assert.Equal(id.Device, _files.Stat(_root)!.Value.Id.Device);
+        Assert.Null(_files.Stat(_root + "/a"));
+        Assert.Null(_files.Stat(_root + "/b/c"));
+    }
+
+    [Fact]
     public void DataDirectory_Reopened_HasItsLogAndSnapshot()
     {
         string path = _root + "/a/b";

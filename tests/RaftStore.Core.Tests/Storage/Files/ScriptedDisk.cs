@@ -84,6 +84,12 @@ internal sealed class ScriptedDisk : SimulatedDisk
     /// <summary>The system needs memory, and drops the pages that it considers written.</summary>
     public void DropCaches() => AllFiles().ForEach(file => file.EvictCleanSectors());
 
+    /// <summary>Paths that are on another volume.</summary>
+    public HashSet<string> MountPoints { get; } = [];
+
+    public override FileStatus? Stat(string path) =>
+        base.Stat(path) is { } found && MountPoints.Contains(path) ? found with { Id = found.Id with { Device = 1 } } : base.Stat(path);
+
     internal override void BeforeOperation(string name, string path, long offsetBytes, int lengthBytes)
     {
         Journal.Add(offsetBytes < 0 ? $"{name} {path}" : $"{name} {path} {offsetBytes}+{lengthBytes}");
