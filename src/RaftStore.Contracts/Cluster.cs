@@ -46,6 +46,8 @@ public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool
 /// <param name="ReadReplica">True for a learner that serves clients and never votes (<c>--read-replica</c>); otherwise absent.</param>
 /// <param name="Stalled">True if the member responds and lacks entries, but has made no progress for seconds; otherwise absent.</param>
 /// <param name="TooSmall">True if the member has too little memory for the store; otherwise absent.</param>
+/// <param name="WaitsFor">Why a learner has no vote yet: <c>memory</c>, <c>catch-up</c>, <c>promote</c> (by an operator), <c>vacancy</c> or <c>zone</c>. Absent
+/// for a read replica, and without a leader.</param>
 public sealed record ClusterMember(
     string Id,
     string Name,
@@ -68,7 +70,8 @@ public sealed record ClusterMember(
     int? LeaderPriority = null,
     bool? ReadReplica = null,
     bool? Stalled = null,
-    bool? TooSmall = null);
+    bool? TooSmall = null,
+    string? WaitsFor = null);
 
 /// <summary>The progress of a snapshot that is sent to a member.</summary>
 /// <param name="HeldBytes">Bytes that the member has received.</param>
@@ -87,6 +90,8 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// <param name="LeaderPriority">The leader priority, from -1,000,000 to 1,000,000. When the new node starts, its <c>--leader-priority</c> flag overrides this
 /// field.</param>
 /// <param name="ReadReplica">If true, the member is a read replica and is never promoted.</param>
+/// <param name="Spare">If true, the member is promoted only to fill a vacancy, or to take a dead voter's place.</param>
+/// <param name="BootstrapExpect">A spare's <c>--bootstrap-expect</c>, from 0 to 15. A cluster that wants only one voter adopts this number.</param>
 public sealed record AddMemberRequest(
     string Name,
     string Peer,
@@ -96,7 +101,9 @@ public sealed record AddMemberRequest(
     bool? Rejoin = null,
     string? Zone = null,
     int? LeaderPriority = null,
-    bool? ReadReplica = null);
+    bool? ReadReplica = null,
+    bool? Spare = null,
+    int? BootstrapExpect = null);
 
 /// <summary>The body of <c>PATCH /v1/cluster/members/{member}</c>: a new peer address, a new client URL, or both.</summary>
 public sealed record UpdateMemberRequest(string? Peer = null, string? Client = null);

@@ -29,6 +29,10 @@ public sealed class RaftOptions
     /// <summary>A leader removes a read replica that has been silent for this many milliseconds.</summary>
     public long ReadReplicaTimeoutMs { get; init; } = 600_000;
 
+    /// <summary>A voter or a spare counts as dead once a majority of the voters has had no response from it for this many milliseconds; null for
+    /// never.</summary>
+    public long? DeadMemberTimeoutMs { get; init; } = 60_000;
+
     /// <summary>Proposals are refused once this many bytes of entries wait to be applied.</summary>
     public long MaxUnappliedBytes { get; init; } = 64L << 20;
 
@@ -71,7 +75,7 @@ public sealed class RaftOptions
         }
 
         if (MaxUnappliedBytes <= 0 || CatchUpBytes < 0 || LogFetchBytes <= 0 || MaxAppendBytes <= 0 || MaxInflightBytes <= 0 || MaxInflightMessages <= 0
-            || MaxPendingReads <= 0 || ReadReplicaTimeoutMs <= 0)
+            || MaxPendingReads <= 0 || ReadReplicaTimeoutMs <= 0 || DeadMemberTimeoutMs <= 0)
         {
             throw new ArgumentException("Every bound must be above 0; the catch-up window may be 0.");
         }

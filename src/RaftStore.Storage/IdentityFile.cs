@@ -41,6 +41,7 @@ internal static class IdentityFile
             {
                 Write(json, "learners", identity.InitialMembers.Learners);
                 json.WriteNumber("nextId", identity.InitialMembers.NextId.Value);
+                json.WriteNumber("wantedVoters", identity.InitialMembers.WantedVoters);
                 json.WriteString("instance", Hex(identity.Instance));
             }
 
@@ -104,6 +105,11 @@ internal static class IdentityFile
                 json.WriteBoolean("promotesItself", true);
             }
 
+            if (member.IsSpare)
+            {
+                json.WriteBoolean("spare", true);
+            }
+
             if (!member.Replaces.IsNone)
             {
                 json.WriteNumber("replaces", member.Replaces.Value);
@@ -129,6 +135,7 @@ internal static class IdentityFile
         {
             Instance = member.TryGetProperty("instance", out JsonElement instance) ? Hex(instance) : 0,
             AutoPromote = member.TryGetProperty("promotesItself", out JsonElement promotes) && promotes.GetBoolean(),
+            IsSpare = member.TryGetProperty("spare", out JsonElement spare) && spare.GetBoolean(),
             Replaces = member.TryGetProperty("replaces", out JsonElement replaced) ? new NodeId(replaced.GetUInt32()) : NodeId.None,
             Placement = new Placement(
                 member.TryGetProperty("zone", out _) ? Text(member, "zone") : "",
@@ -152,7 +159,8 @@ internal static class IdentityFile
             ReadMembers(root.GetProperty("founders")),
             [],
             hasJoined ? ReadMembers(root.GetProperty("learners")) : [],
-            hasJoined ? new NodeId(root.GetProperty("nextId").GetUInt32()) : NodeId.None);
+            hasJoined ? new NodeId(root.GetProperty("nextId").GetUInt32()) : NodeId.None,
+            root.TryGetProperty("wantedVoters", out JsonElement wanted) ? wanted.GetInt32() : null);
         return new NodeIdentity(
             new ClusterId(Hex(root.GetProperty("cluster"))),
             new NodeId(root.GetProperty("node").GetUInt32()),

@@ -239,6 +239,18 @@ internal static class CoveragePoints
         "second process of a member refused",
     ];
 
+    public static IReadOnlyList<string> OfHealing { get; } =
+    [
+        "dead spare removed",
+        "dead voter replaced by a spare",
+        "empty nodes started beside a restored one",
+        "leader's machine deleted",
+        "member cut off from the leader for longer than the grace period",
+        "new machine got a dead one's address",
+        "new machine got a dead one's name",
+        "second machine deleted before the first was replaced",
+    ];
+
     public static IReadOnlyList<string> OfLeases { get; } =
     [
         "all machines lost power at once",

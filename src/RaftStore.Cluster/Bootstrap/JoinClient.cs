@@ -103,10 +103,12 @@ internal sealed class JoinClient(ServerSettings settings, ulong instance, Func<I
     private byte[] Body()
     {
         bool hasPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
+        bool isSpare = settings is { Discover: not null, DeadMemberTimeoutMs: not null, IsReadReplica: false };
         AddMemberRequest member = new(settings.Name, settings.PeerAdvertise, settings.Advertise,
             Instance: instance.ToString("x16", CultureInfo.InvariantCulture), Rejoin: settings.Rejoins ? true : null,
             Zone: hasPlacement ? settings.Zone : null, LeaderPriority: hasPlacement ? settings.LeaderPriority : null,
-            ReadReplica: settings.IsReadReplica ? true : null);
+            ReadReplica: settings.IsReadReplica ? true : null,
+            Spare: isSpare ? true : null, BootstrapExpect: isSpare ? settings.BootstrapExpect : null);
         return JsonSerializer.SerializeToUtf8Bytes(member, ApiJson.Default.AddMemberRequest);
     }
 

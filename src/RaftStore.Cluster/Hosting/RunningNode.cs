@@ -152,6 +152,7 @@ internal sealed class RunningNode : IDisposable
                 MaxElectionTimeoutMs = settings.MaxElectionTimeoutMs,
                 ShortensFirstElection = true,
                 ReadReplicaTimeoutMs = settings.ReadReplicaTimeoutMs,
+                DeadMemberTimeoutMs = settings.DeadMemberTimeoutMs,
                 CatchUpBytes = budget.LogCacheBytes,
                 MaxUnappliedBytes = budget.UnappliedBytes,
             },

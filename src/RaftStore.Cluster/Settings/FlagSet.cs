@@ -144,18 +144,18 @@ internal sealed class FlagSet
     /// <summary>A duration in milliseconds, from <paramref name="min"/> to <paramref name="max"/>.</summary>
     public int Duration(FlagGroup group, string name, int fallback, int min, int max, string description, string? shownDefault = null)
     {
-        if (Declare(group, name, "DURATION", description, (fallback, min, max), ApiDuration.Format, shownDefault) is not { } text)
-        {
-            return fallback;
-        }
-
-        if (!ApiDuration.TryParse(text, out long milliseconds))
-        {
-            throw Invalid(name, "is not a duration: write a whole number with ms, s, m or h, such as 100ms.");
-        }
-
-        return milliseconds >= min && milliseconds <= max ? (int)milliseconds : throw Invalid(name, $"must be from {min}ms to {max}ms.");
+        string? text = Declare(group, name, "DURATION", description, (fallback, min, max), ApiDuration.Format, shownDefault);
+        return text is null ? fallback : ParseDuration(name, text, min, max);
     }
+
+    /// <summary>Like <see cref="Duration"/>, but the word "none" is allowed too, and returns null.</summary>
+    public int? DurationOrNone(FlagGroup group, string name, int fallback, int min, int max, string description) =>
+        Declare(group, name, "DURATION", description, (fallback, min, max), ApiDuration.Format, shownDefault: null) switch
+        {
+            null => fallback,
+            "none" => null,
+            string text => ParseDuration(name, text, min, max),
+        };
 
     /// <summary>A size in bytes, from <paramref name="min"/> to <paramref name="max"/>.</summary>
     public long Size(FlagGroup group, string name, long fallback, long min, long max, string description, string? shownDefault = null)
@@ -185,6 +185,16 @@ internal sealed class FlagSet
         NumberStyles style = min < 0 ? NumberStyles.AllowLeadingSign : NumberStyles.None;
         return int.TryParse(text, style, CultureInfo.InvariantCulture, out int value) && value >= min && value <= max
             ? value : throw Invalid(name, $"must be a whole number from {min} to {max}.");
+    }
+
+    private int ParseDuration(string name, string text, int min, int max)
+    {
+        if (!ApiDuration.TryParse(text, out long milliseconds))
+        {
+            throw Invalid(name, "is not a duration: write a whole number with ms, s, m or h, such as 100ms.");
+        }
+
+        return milliseconds >= min && milliseconds <= max ? (int)milliseconds : throw Invalid(name, $"must be from {min}ms to {max}ms.");
     }
 
     /// <summary>Declares a numeric flag. A default of 0 is shown as "none".</summary>

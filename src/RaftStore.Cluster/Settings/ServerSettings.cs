@@ -9,8 +9,8 @@ namespace RaftStore.Cluster.Settings;
 /// <param name="Flags">The values that were given.</param>
 internal sealed record ServerSettings(FlagSet Flags)
 {
-    /// <summary>The maximum number of initial members. With more than 15 voters, each write would need more than eight acknowledgements.</summary>
-    public const int MaxInitialMembers = 15;
+    /// <summary>The maximum number of initial members.</summary>
+    public const int MaxInitialMembers = Configuration.MaxWantedVoters;
 
     /// <summary>Leader priorities range from minus this value to plus this value. Priorities are only compared with each other, so the exact numbers do not
     /// matter.</summary>
@@ -58,11 +58,17 @@ internal sealed record ServerSettings(FlagSet Flags)
 
     public int BootstrapExpect { get; init; } = Flags.Number(FlagGroup.Joining, "bootstrap-expect", 0, 1, MaxInitialMembers,
         "How many new nodes --discover must find, including this one, before they bootstrap a cluster; the same number on all. If there are more, the first "
-        + "by name are the initial members and the others join. Without it, this node only joins.");
+        + "by name are the initial members and the others join as spares. Without it, this node only joins.");
+
+    public int? DeadMemberTimeoutMs { get; init; } = Flags.DurationOrNone(FlagGroup.Joining, "dead-member-timeout", Minute, Second, 500 * Hour,
+        "How long a voter must be gone before a node that has joined with --discover takes its place. Until then, such a node waits as a spare, unless the "
+        + "cluster has fewer voters than its setting 'voters'. A spare that is gone for this long is removed. With 'none', nobody is replaced, and "
+        + "--discover adds one more voter, as --join does. Give all nodes the same value.");
 
     public bool Rejoins { get; } = Flags.Switch(FlagGroup.Joining, "rejoin",
         "With --join or --discover: if the data directory is empty, this node replaces the member that has its name and peer address. It gets a new id, and "
-        + "a majority of the members must be running. Without this flag, the node is refused until you run kvctl member replace.");
+        + "a majority of the members must be running. Without this flag, the node is refused until you run kvctl member replace; with "
+        + "--discover, it waits for --dead-member-timeout.");
 
     public bool IsReadReplica { get; init; } = Flags.Switch(FlagGroup.Placement, "read-replica",
         "With --join or --discover: this node joins as a read replica. It serves reads and watches, forwards writes, and never votes or leads.");

@@ -25,6 +25,7 @@ internal static class AdminCodec
             MembershipAction { Change: MemberRemoval remove } =>
                 record with { Remove = new MemberRemovalRecord { Id = remove.Id.Value, Force = remove.Force } },
             MembershipAction { Change: MemberUpdate update } => record with { Update = ToRecord(update) },
+            MembershipAction { Change: WantedVotersChange wanted } => record with { WantedVoters = (uint)wanted.Count },
             TransferAction transfer => record with { TransferTo = transfer.Target.Value },
             RepairAction repair => record with { Repair = new MemberRepairRecord { Id = repair.Member.Value, Trusts = repair.Trusts } },
             _ => throw new NotSupportedException($"Unknown action {request.Action}."),
@@ -98,6 +99,8 @@ internal static class AdminCodec
         Zone = add.Placement.Zone,
         LeaderPriority = add.Placement.LeaderPriority,
         IsReadReplica = add.IsReadReplica,
+        IsSpare = add.IsSpare,
+        ExpectedVoters = (uint)add.ExpectedVoters,
     };
 
     private static MemberUpdateRecord ToRecord(MemberUpdate update) => new()
@@ -121,7 +124,12 @@ internal static class AdminCodec
             add.AutoPromote,
             new NodeId(add.Replaces),
             add.Instance)
-        { Placement = new Placement(add.Zone, add.LeaderPriority), IsReadReplica = add.IsReadReplica }),
+        {
+            Placement = new Placement(add.Zone, add.LeaderPriority),
+            IsReadReplica = add.IsReadReplica,
+            IsSpare = add.IsSpare,
+            ExpectedVoters = (int)add.ExpectedVoters,
+        }),
         { Promote: { } learner } => new MembershipAction(new LearnerPromotion(new NodeId(learner), record.ForcesPromotion)),
         { Remove: { } remove } => new MembershipAction(new MemberRemoval(new NodeId(remove.Id), remove.Force)),
         { Update: { } update } when IsValid(update) => new MembershipAction(new MemberUpdate(
@@ -130,6 +138,7 @@ internal static class AdminCodec
             update.ClientAddress,
             update.Instance)
         { Name = update.Name, Placement = PlacementOf(update), MakesReadReplica = update.MakesReadReplica }),
+        { WantedVoters: >= 1 and <= Configuration.MaxWantedVoters and uint count } => new MembershipAction(new WantedVotersChange((int)count)),
         { Repair: { } repair } => new RepairAction(new NodeId(repair.Id), repair.Trusts),
         { TransferTo: { } target } => new TransferAction(new NodeId(target)),
         _ => null,
@@ -139,7 +148,8 @@ internal static class AdminCodec
         => update is { Zone: null, LeaderPriority: null } ? null : new Placement(update.Zone ?? "", update.LeaderPriority ?? 0);
 
     private static bool IsValid(LearnerAdditionRecord add) => add.Name.Length is > 0 and <= MaxNameLength && add.Zone.Length <= MaxNameLength
-        && add.PeerAddress.Length is > 0 and <= ConfigurationCodec.MaxTextLength && add.ClientAddress.Length <= ConfigurationCodec.MaxTextLength;
+        && add.PeerAddress.Length is > 0 and <= ConfigurationCodec.MaxTextLength && add.ClientAddress.Length <= ConfigurationCodec.MaxTextLength
+        && add.ExpectedVoters <= Configuration.MaxWantedVoters;
 
     private static bool IsValid(MemberUpdateRecord update)
         => update is

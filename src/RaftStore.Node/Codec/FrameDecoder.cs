@@ -98,8 +98,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             FrameKind.InstallSnapshotResponse => new InstallSnapshotResponse(from, to, term, reader.Entry(), reader.Number()) { IsChecking = reader.Bool() },
             FrameKind.TimeoutNow => new TimeoutNow(from, to, term),
             FrameKind.RoundTripProbe => new RoundTripProbe(from, to, term, reader.Number()),
-            FrameKind.RoundTripResponse => new RoundTripResponse(
-                from, to, term, reader.Number(), new VoterHealthReport(reader.Bool(), reader.Number(-1), reader.Number(-1), reader.Number(), reader.Number())),
+            FrameKind.RoundTripResponse => DecodeRoundTripResponse(envelope, ref reader),
             FrameKind.ForwardRequest => ForwardCodec.DecodeRequest(envelope, ref reader),
             FrameKind.ForwardResponse or FrameKind.ForwardQueryResponse => ForwardCodec.DecodeResponse(envelope, ref reader),
             FrameKind.ForwardStatusRequest => ForwardCodec.DecodeQuery(envelope, ref reader),
@@ -165,6 +164,19 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
 
         error = tail.IsEmpty ? null : $"{tail.Length} bytes follow the last of {count} batches";
         return batches.MoveToImmutable();
+    }
+
+    private static RoundTripResponse DecodeRoundTripResponse(FrameEnvelope envelope, ref FrameReader reader)
+    {
+        long stampMs = reader.Number();
+        VoterHealthReport report = new(reader.Bool(), reader.Number(-1), reader.Number(-1), reader.Number(), reader.Number());
+        ImmutableArray<NodeId>.Builder silent = ImmutableArray.CreateBuilder<NodeId>(initialCapacity: 0);
+        while (!reader.IsBroken && reader.Remaining > 0 && silent.Count < ConfigurationCodec.MaxMembers)
+        {
+            silent.Add(new NodeId(reader.UInt32()));
+        }
+
+        return new RoundTripResponse(envelope.From, envelope.To, envelope.Term, stampMs, report) { SilentMembers = silent.ToImmutable() };
     }
 
     private static ClusterStatusRequest? DecodeStatusRequest(FrameEnvelope envelope, ref FrameReader reader)

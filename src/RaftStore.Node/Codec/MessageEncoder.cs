@@ -94,13 +94,18 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, RoundTripResponse response)
     {
-        FrameWriter writer = new(FrameKind.RoundTripResponse, envelope, 41);
+        FrameWriter writer = new(FrameKind.RoundTripResponse, envelope, 41 + (sizeof(uint) * response.SilentMembers.Length));
         writer.Int64(response.StampMs);
         writer.Bool(response.Report.IsHealthy);
         writer.Int64(response.Report.RoundTripMs);
         writer.Int64(response.Report.BaselineMs);
         writer.Int64(response.Report.ReachedVoters);
         writer.Int64(response.Report.ReturnDelayMs);
+        foreach (NodeId member in response.SilentMembers)
+        {
+            writer.UInt32(member.Value);
+        }
+
         return writer.Finish();
     }
 

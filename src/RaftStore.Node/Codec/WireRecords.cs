@@ -17,6 +17,7 @@ internal static class WireRecords
         Zone = member.Zone,
         LeaderPriority = member.LeaderPriority,
         IsReadReplica = member.IsReadReplica,
+        IsSpare = member.IsSpare,
     };
 
     public static SnapshotRecord ToRecord(SnapshotMetadata metadata) => new()
@@ -40,6 +41,7 @@ internal static class WireRecords
         IsCaughtUp = member.IsCaughtUp,
         IsStalled = member.IsStalled,
         IsTooSmall = member.IsTooSmall,
+        SpareWait = (uint)member.SpareWait,
         SnapshotHeldBytes = member.Snapshot?.HeldBytes ?? 0,
         SnapshotBytes = member.Snapshot?.LengthBytes ?? 0,
         LacksLogSpace = !member.Capacity.InLog,
@@ -70,7 +72,8 @@ internal static class WireRecords
         foreach (MemberStatusRecord record in records)
         {
             bool isValid = IsNumber(record.MatchIndex, -1) && IsNumber(record.AppliedIndex, -1) && IsNumber(record.LastContactMs, -1)
-                && IsNumber(record.SnapshotBytes, 0) && record.SnapshotHeldBytes >= 0 && record.SnapshotHeldBytes <= record.SnapshotBytes;
+                && IsNumber(record.SnapshotBytes, 0) && record.SnapshotHeldBytes >= 0 && record.SnapshotHeldBytes <= record.SnapshotBytes
+                && record.SpareWait <= (uint)SpareWait.Zone;
             if (!isValid || record.Member is null || FromRecord(record.Member) is not Member member)
             {
                 return null;
@@ -82,6 +85,7 @@ internal static class WireRecords
                 IsOutgoing = record.IsOutgoing,
                 IsStalled = record.IsStalled,
                 IsTooSmall = record.IsTooSmall,
+                SpareWait = (SpareWait)record.SpareWait,
                 Snapshot = record.SnapshotBytes > 0 ? new SnapshotTransfer(record.SnapshotHeldBytes, record.SnapshotBytes) : null,
                 Capacity = new Capacity(!record.LacksLogSpace, !record.LacksMemory),
             });
@@ -103,6 +107,7 @@ internal static class WireRecords
                 Replaces = new NodeId(record.Replaces),
                 Placement = new Placement(record.Zone, record.LeaderPriority),
                 IsReadReplica = record.IsReadReplica,
+                IsSpare = record.IsSpare,
             }
             : null;
     }

@@ -78,6 +78,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
                     Snapshot = context.SnapshotTransfers.TryGetValue(member.Id, out SnapshotTransfer transfer) ? transfer : null,
                     Capacity = known.Capacity,
                     IsStalled = known.IsStalled,
+                    SpareWait = known.SpareWait,
                 };
             }
         }

@@ -1,3 +1,5 @@
+using RaftStore.Raft.Quorum;
+
 namespace RaftStore.Node.Membership;
 
 /// <summary>Determines whether the cluster keeps a quorum if a zone fails. Only voters count. A voter without a zone could be anywhere, so it is assumed to
@@ -33,8 +35,7 @@ public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IRe
     {
         return HasMajority(voters) && (outgoing.Count == 0 || HasMajority(outgoing));
 
-        bool HasMajority(IReadOnlyCollection<Member> members) =>
-            2 * members.Count(member => member.Zone != zone && member.Zone.Length > 0 && (isUp is null || isUp(member.Id))) > members.Count;
+        bool HasMajority(IReadOnlyCollection<Member> members) => ZoneQuorum.Survives(members, zone, isUp);
     }
 
     /// <summary>Describes for an operator which zone failures the cluster survives; null if no voter has a zone.</summary>
@@ -58,7 +59,7 @@ public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IRe
 
     private static ZoneFailureTolerance AfterPromotions(Configuration configuration)
     {
-        Member[] promoted = [.. configuration.Learners.Where(learner => learner.AutoPromote)];
+        Member[] promoted = [.. configuration.Learners.Where(learner => learner is { AutoPromote: true, IsSpare: false })];
         return new([.. configuration.Voters.Where(voter => !promoted.Any(learner => learner.Replaces == voter.Id)), .. promoted], []);
     }
 

@@ -46,6 +46,10 @@ public sealed record AdminRequestRecord
     /// <summary>Promote the learner even if it has too little memory for the store.</summary>
     [ProtoMember(10)]
     public bool ForcesPromotion { get; init; }
+
+    /// <summary>Set the wanted number of voters.</summary>
+    [ProtoMember(11)]
+    public uint? WantedVoters { get; init; }
 }
 
 /// <summary>Describes the learner to add. The fields have the same meaning as in <see cref="MemberRecord"/>.</summary>
@@ -87,6 +91,14 @@ public sealed record LearnerAdditionRecord
     /// <inheritdoc cref="MemberRecord.IsReadReplica"/>
     [ProtoMember(9)]
     public bool IsReadReplica { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.IsSpare"/>
+    [ProtoMember(10)]
+    public bool IsSpare { get; init; }
+
+    /// <inheritdoc cref="LearnerAddition.ExpectedVoters"/>
+    [ProtoMember(11)]
+    public uint ExpectedVoters { get; init; }
 }
 
 /// <summary>The member to remove.</summary>

@@ -115,6 +115,10 @@ public sealed record MemberStatusRecord
     /// <inheritdoc cref="ClusterMemberView.IsTooSmall"/>
     [ProtoMember(17)]
     public bool IsTooSmall { get; init; }
+
+    /// <summary>The numeric value of a <see cref="Raft.SpareWait"/>.</summary>
+    [ProtoMember(18)]
+    public uint SpareWait { get; init; }
 }
 
 /// <summary>A <see cref="Raft.Membership.Member"/>.</summary>
@@ -160,4 +164,8 @@ public sealed record MemberRecord
     /// <inheritdoc cref="Raft.Membership.Member.IsReadReplica"/>
     [ProtoMember(10)]
     public bool IsReadReplica { get; init; }
+
+    /// <inheritdoc cref="Raft.Membership.Member.IsSpare"/>
+    [ProtoMember(11)]
+    public bool IsSpare { get; init; }
 }

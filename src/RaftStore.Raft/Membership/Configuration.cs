@@ -11,6 +11,9 @@ public sealed class Configuration
     /// <summary>The maximum number of read replicas. Each read replica costs every voter six threads, and makes the leader send each batch once more.</summary>
     public const int MaxReadReplicas = 64;
 
+    /// <summary>The maximum of <see cref="WantedVoters"/>. With more voters, each write would need more than eight acknowledgements.</summary>
+    public const int MaxWantedVoters = 15;
+
     private readonly ImmutableArray<NodeId> _ids;
 
     /// <summary>Creates a configuration with voters only, as at bootstrap.</summary>
@@ -25,9 +28,13 @@ public sealed class Configuration
     /// <param name="outgoing">All voters from before the change, including those that remain voters; empty unless the configuration is joint.</param>
     /// <param name="learners">The members that receive the log but do not vote.</param>
     /// <param name="nextId">The id for the next member. If necessary, the next id is raised to one more than the highest member id.</param>
-    /// <exception cref="ArgumentException">There is no voter, an id is 0, two different members have the same id, or a name occurs twice.</exception>
-    public Configuration(IReadOnlyCollection<Member> voters, IReadOnlyCollection<Member> outgoing, IReadOnlyCollection<Member> learners, NodeId nextId)
+    /// <param name="wantedVoters">See <see cref="WantedVoters"/>; null for the number of <paramref name="voters"/>.</param>
+    /// <exception cref="ArgumentException">There is no voter, an id is 0, two different members have the same id, a name occurs twice, or the wanted number of
+    /// voters is out of range.</exception>
+    public Configuration(
+        IReadOnlyCollection<Member> voters, IReadOnlyCollection<Member> outgoing, IReadOnlyCollection<Member> learners, NodeId nextId, int? wantedVoters = null)
     {
+        WantedVoters = wantedVoters ?? Math.Min(voters.Count, MaxWantedVoters);
         Voters = [.. voters.OrderBy(member => member.Id)];
         VoterIds = [.. Voters.Select(member => member.Id)];
         OutgoingIds = [.. outgoing.Select(member => member.Id).Order()];
@@ -60,6 +67,9 @@ public sealed class Configuration
     /// <summary>The id for the next member to be added. The next id never decreases, so no id is reused.</summary>
     public NodeId NextId { get; }
 
+    /// <summary>The number of voters up to which spares are promoted. It begins as the size at bootstrap, and follows an operator's changes.</summary>
+    public int WantedVoters { get; }
+
     /// <summary>True during a change of voters, when decisions need two majorities.</summary>
     public bool IsJoint => !OutgoingIds.IsEmpty;
 
@@ -89,14 +99,17 @@ public sealed class Configuration
 
     /// <summary>This configuration plus one learner, which takes the next id.</summary>
     internal Configuration WithLearner(Member learner)
-        => new(Voters, Outgoing(), [.. Learners, learner with { Id = NextId }], new NodeId(NextId.Value + 1));
+        => new(Voters, Outgoing(), [.. Learners, learner with { Id = NextId }], new NodeId(NextId.Value + 1), WantedVoters);
 
     /// <summary>This configuration without the given learner.</summary>
-    internal Configuration WithoutLearner(NodeId id) => new(Voters, Outgoing(), [.. Learners.Where(learner => learner.Id != id)], NextId);
+    internal Configuration WithoutLearner(NodeId id) => new(Voters, Outgoing(), [.. Learners.Where(learner => learner.Id != id)], NextId, WantedVoters);
+
+    /// <summary>This configuration with another <see cref="WantedVoters"/>.</summary>
+    internal Configuration WithWantedVoters(int count) => new(Voters, Outgoing(), Learners, NextId, count);
 
     /// <summary>Returns a copy of this configuration with updated member details, such as names and addresses; ids and voting status are unchanged.</summary>
     public Configuration Map(Func<Member, Member> describe)
-        => new([.. Voters.Select(describe)], [.. Outgoing().Select(describe)], [.. Learners.Select(describe)], NextId);
+        => new([.. Voters.Select(describe)], [.. Outgoing().Select(describe)], [.. Learners.Select(describe)], NextId, WantedVoters);
 
     /// <summary>This configuration with one member updated.</summary>
     internal Configuration With(Member member) => Map(old => old.Id == member.Id ? member : old);
@@ -110,7 +123,8 @@ public sealed class Configuration
             [.. Members.Where(member => voters.Contains(member.Id)).Select(AsVoter)],
             [.. Voters],
             [.. Learners.Where(learner => !voters.Contains(learner.Id))],
-            NextId);
+            NextId,
+            WantedVotersAfter(voters.Count));
     }
 
     /// <summary>Leaves the joint configuration, which completes a change of voters (thesis §4.3, C_new). After the change, decisions need only a majority of
@@ -118,10 +132,28 @@ public sealed class Configuration
     internal Configuration Leave()
     {
         Invariant.Check(IsJoint, $"a change of {VoterIds.Length} voters cannot end, because none began");
-        return new Configuration(Voters, [], Learners, NextId);
+        return new Configuration(Voters, [], Learners, NextId, WantedVoters);
     }
 
-    private static Member AsVoter(Member member) => member with { AutoPromote = false, Replaces = NodeId.None };
+    private static Member AsVoter(Member member) => member with { AutoPromote = false, IsSpare = false, Replaces = NodeId.None };
+
+    // Spares never exceed the wanted number and never shrink the cluster, so only an operator's change moves it. Nobody wants an even number of voters. So a
+    // removal that leaves an even number opens a vacancy, and one that leaves an odd number shrinks the cluster.
+    private int WantedVotersAfter(int count)
+    {
+        if (count > Voters.Length)
+        {
+            return Math.Clamp(count, WantedVoters, MaxWantedVoters);
+        }
+
+        if (count < Voters.Length)
+        {
+            int nextOdd = int.IsOddInteger(count) ? count : count + 1;
+            return Math.Min(WantedVoters, nextOdd);
+        }
+
+        return WantedVoters;
+    }
 
     private Member[] Outgoing() => [.. Members.Where(member => OutgoingIds.BinarySearch(member.Id) >= 0)];
 
@@ -130,6 +162,11 @@ public sealed class Configuration
         if (Voters.IsEmpty || _ids[0].IsNone)
         {
             throw new ArgumentException("A configuration needs at least one voter, and every member an id above 0.");
+        }
+
+        if (WantedVoters is < 1 or > MaxWantedVoters)
+        {
+            throw new ArgumentException($"The wanted number of voters must be from 1 to {MaxWantedVoters}, not {WantedVoters}.");
         }
 
         for (int position = 1; position < _ids.Length; position++)

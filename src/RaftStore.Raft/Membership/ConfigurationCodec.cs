@@ -9,12 +9,12 @@ namespace RaftStore.Raft.Membership;
 /// Little-endian:
 /// <code>
 ///  0  u8   format: 2 if any member has a placement (a zone, a leader priority, or the role of read replica), otherwise 1
-///  1  u8   zero
+///  1  u8   the wanted number of voters; 0 if the configuration has exactly that many
 ///  2  u16  number of members, at least 1
 ///  4  u32  the next id
 ///  8  the members in order of their ids, each:
 ///      0  u32  id
-///      4  u8   1 votes | 2 voted before the change that is under way | 4 auto-promote | 8 read replica (format 2); 0 for any other learner
+///      4  u8   1 votes | 2 voted before the change that is under way | 4 auto-promote | 8 read replica (format 2) | 16 spare; 0 for any other learner
 ///      5  u32  id of the member it replaces, or 0
 ///      9  u64  instance, or 0
 ///     17  three texts: name, peer address, client address, each u16 length in bytes | UTF-8
@@ -38,6 +38,7 @@ public static class ConfigurationCodec
     private const byte VotedBefore = 2;
     private const byte AutoPromote = 4;
     private const byte ReadReplica = 8;
+    private const byte Spare = 16;
 
     private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
@@ -48,7 +49,7 @@ public static class ConfigurationCodec
         Span<byte> header = target.GetSpan(HeaderBytes)[..HeaderBytes];
         byte format = FormatOf(configuration);
         header[0] = format;
-        header[1] = 0;
+        header[1] = WantedVotersOf(configuration);
         BinaryPrimitives.WriteUInt16LittleEndian(header[2..], checked((ushort)configuration.Members.Length));
         BinaryPrimitives.WriteUInt32LittleEndian(header[4..], configuration.NextId.Value);
         target.Advance(HeaderBytes);
@@ -59,7 +60,7 @@ public static class ConfigurationCodec
             bool votedBefore = configuration.OutgoingIds.AsSpan().BinarySearch(member.Id) >= 0;
             BinaryPrimitives.WriteUInt32LittleEndian(record, member.Id.Value);
             record[4] = (byte)((votes ? Votes : 0) | (votedBefore ? VotedBefore : 0) | (member.AutoPromote ? AutoPromote : 0)
-                | (member.IsReadReplica ? ReadReplica : 0));
+                | (member.IsReadReplica ? ReadReplica : 0) | (member.IsSpare ? Spare : 0));
             BinaryPrimitives.WriteUInt32LittleEndian(record[5..], member.Replaces.Value);
             BinaryPrimitives.WriteUInt64LittleEndian(record[9..], member.Instance);
             target.Advance(MemberHeaderBytes);
@@ -80,12 +81,13 @@ public static class ConfigurationCodec
     /// <summary>Decodes a configuration; null if the bytes are not valid.</summary>
     public static Configuration? TryDecode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < HeaderBytes || bytes[0] is not (PlainFormat or PlacementFormat) || bytes[1] != 0)
+        if (bytes.Length < HeaderBytes || bytes[0] is not (PlainFormat or PlacementFormat))
         {
             return null;
         }
 
         byte format = bytes[0];
+        byte wanted = bytes[1];
         int count = BinaryPrimitives.ReadUInt16LittleEndian(bytes[2..]);
         NodeId nextId = new(BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]));
         bytes = bytes[HeaderBytes..];
@@ -123,17 +125,20 @@ public static class ConfigurationCodec
             }
         }
 
-        Configuration? configuration = bytes.IsEmpty && nextId > last ? TryCreate(voters, outgoing, learners, nextId) : null;
-        return configuration is not null && FormatOf(configuration) == format ? configuration : null;
+        Configuration? configuration = bytes.IsEmpty && nextId > last ? TryCreate(voters, outgoing, learners, nextId, wanted) : null;
+        return configuration is not null && FormatOf(configuration) == format && WantedVotersOf(configuration) == wanted ? configuration : null;
     }
+
+    private static byte WantedVotersOf(Configuration configuration)
+        => (byte)(configuration.WantedVoters == configuration.Voters.Length ? 0 : configuration.WantedVoters);
 
     private static byte FormatOf(Configuration configuration) => configuration.Members.Any(member => member.HasPlacement) ? PlacementFormat : PlainFormat;
 
-    private static Configuration? TryCreate(List<Member> voters, List<Member> outgoing, List<Member> learners, NodeId nextId)
+    private static Configuration? TryCreate(List<Member> voters, List<Member> outgoing, List<Member> learners, NodeId nextId, byte wanted)
     {
         try
         {
-            return new Configuration(voters, outgoing, learners, nextId);
+            return new Configuration(voters, outgoing, learners, nextId, wanted == 0 ? null : wanted);
         }
         catch (ArgumentException)
         {
@@ -155,7 +160,7 @@ public static class ConfigurationCodec
         NodeId replaces = new(BinaryPrimitives.ReadUInt32LittleEndian(bytes[5..]));
         ulong instance = BinaryPrimitives.ReadUInt64LittleEndian(bytes[9..]);
         bytes = bytes[MemberHeaderBytes..];
-        if ((flags & ~(Votes | VotedBefore | AutoPromote | ReadReplica)) != 0
+        if ((flags & ~(Votes | VotedBefore | AutoPromote | ReadReplica | Spare)) != 0
             || !TryReadText(ref bytes, out string? name) || !TryReadText(ref bytes, out string? peer) || !TryReadText(ref bytes, out string? client)
                 || name.Length == 0)
         {
@@ -166,6 +171,7 @@ public static class ConfigurationCodec
         {
             Instance = instance,
             AutoPromote = (flags & AutoPromote) != 0,
+            IsSpare = (flags & Spare) != 0,
             Replaces = replaces,
             IsReadReplica = (flags & ReadReplica) != 0,
         };

@@ -14,6 +14,9 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
     /// <summary>If true, the leader promotes this learner to a voter once it has caught up. Ignored for voters.</summary>
     public bool AutoPromote { get; init; }
 
+    /// <summary>True for a learner that is promoted automatically only to fill a vacancy, or to take a dead voter's place (ADR 54).</summary>
+    public bool IsSpare { get; init; }
+
     /// <summary>The voter that this learner replaces. A single membership change both promotes the learner and removes the replaced voter.</summary>
     public NodeId Replaces { get; init; }
 

@@ -18,7 +18,17 @@ public sealed record LearnerAddition(string Name, string PeerAddress, string Cli
 
     /// <summary>True to add a read replica. A read replica ignores <see cref="AutoPromote"/>, and may not replace a voter.</summary>
     public bool IsReadReplica { get; init; }
+
+    /// <summary>True to add a spare. A spare may have the name or the address of a dead voter.</summary>
+    public bool IsSpare { get; init; }
+
+    /// <summary>The size of the cluster that the learner was deployed for; 0 if unknown. A cluster that wants only one voter adopts this number.</summary>
+    public int ExpectedVoters { get; init; }
 }
+
+/// <summary>Sets <see cref="Configuration.WantedVoters"/>. A lower number removes nobody.</summary>
+/// <param name="Count">From 1 to <see cref="Configuration.MaxWantedVoters"/>.</param>
+public sealed record WantedVotersChange(int Count) : MembershipChange;
 
 /// <summary>Promotes a learner to a voter. The promotion is refused if the learner has not caught up with the leader's log.</summary>
 /// <param name="Force">Promotes the learner even if its memory is too small for the store.</param>

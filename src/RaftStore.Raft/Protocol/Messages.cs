@@ -85,13 +85,17 @@ public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long R
 /// caught up.</summary>
 public sealed record TimeoutNow(NodeId From, NodeId To, long Term) : Message(From, To, Term);
 
-/// <summary>Measures the round trip between two voters, in any role.</summary>
+/// <summary>Measures the round trip between two voters, in any role. Spares are probed too, to learn whether they are alive.</summary>
 /// <param name="Term">Ignored: a probe never changes the receiver's term.</param>
 /// <param name="StampMs">The sender's monotonic time; the receiver only echoes this value.</param>
 public sealed record RoundTripProbe(NodeId From, NodeId To, long Term, long StampMs) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="RoundTripProbe"/>, with the probe's term and timestamp.</summary>
-public sealed record RoundTripResponse(NodeId From, NodeId To, long Term, long StampMs, VoterHealthReport Report) : Message(From, To, Term);
+public sealed record RoundTripResponse(NodeId From, NodeId To, long Term, long StampMs, VoterHealthReport Report) : Message(From, To, Term)
+{
+    /// <summary>The voters and spares that have not responded to the sender for <see cref="RaftOptions.DeadMemberTimeoutMs"/>.</summary>
+    public ImmutableArray<NodeId> SilentMembers { get; init; } = [];
+}
 
 /// <summary>A voter's health and latency, which the leader uses to choose a successor. Times are in milliseconds.</summary>
 /// <param name="IsHealthy">False if the voter is stopping, recently had a slow disk, or recently could not reach a quorum. A healthy voter always reports a

@@ -106,7 +106,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>True if the follower is a read replica.</summary>
     public bool IsReadReplica { get; set; }
 
-    /// <summary>How long a read replica has been silent, in milliseconds. Time during which the leader's own process was paused is not counted.</summary>
+    /// <summary>How long a learner has been silent, in milliseconds. Time during which the leader's own process was paused is not counted.</summary>
     public long SilentMs { get; set; }
 
     /// <summary>A learner's progress towards promotion; null for a voter.</summary>

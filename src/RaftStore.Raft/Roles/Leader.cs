@@ -326,6 +326,7 @@ internal sealed class Leader : Role
                 Capacity = follower.Capacity,
                 IsSuspended = _replicator.IsSuspended(follower),
                 IsStalled = follower.IsStalled,
+                SpareWait = _membership.WaitOf(member),
             });
         }
 

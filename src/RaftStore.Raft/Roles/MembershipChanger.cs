@@ -5,10 +5,15 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>The leader's side of membership changes (thesis ch. 4). This class validates requests, leaves joint configurations, and promotes learners that have
-/// caught up.</summary>
+/// <summary>The leader's side of membership changes (thesis ch. 4). This class validates requests, leaves joint configurations, promotes learners that have
+/// caught up, and replaces dead voters by spares.</summary>
 internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 {
+    /// <summary>A silent spare stays for at least this many milliseconds, even with a shorter grace period. A node is added before it runs, and on an
+    /// overloaded machine it has taken seven seconds to start.</summary>
+    private const long MinSpareSilenceMs = 10_000;
+
+    private readonly SparePolicy _spares = new(state, replicator);
     private long _tickMs = state.NowMs;
 
     // A read replica that the last tick found to be silent for too long; null if there is none.
@@ -42,12 +47,14 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             LearnerPromotion promote => Decide(promote),
             MemberRemoval remove => Decide(remove),
             MemberUpdate update => Decide(update),
+            WantedVotersChange wanted when wanted.Count == Current.WantedVoters => (MembershipStatus.Unchanged, null, NodeId.None),
+            WantedVotersChange wanted => (MembershipStatus.Appended, Current.WithWantedVoters(wanted.Count), NodeId.None),
             _ => throw new InvalidOperationException($"unknown change {change}"),
         };
     }
 
-    /// <summary>The next automatic change: leaving a committed joint configuration, promoting a learner, or removing a silent read replica. Null if no change
-    /// is due.</summary>
+    /// <summary>The next automatic change: leaving a committed joint configuration, promoting a learner, or removing a dead spare or a silent read replica.
+    /// Null if no change is due.</summary>
     public Configuration? NextAutomaticChange(bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm || state.ConfigurationIndex > state.CommitIndex)
@@ -62,7 +69,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 
         foreach (Member learner in Current.Learners)
         {
-            if (learner.AutoPromote && Promote(learner, force: false) is (MembershipStatus.Appended, { } next))
+            if (NextChangeFor(learner) is { } next)
             {
                 return next;
             }
@@ -71,25 +78,53 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         return _expired is { } silent && Current.IsMember(silent.Id) ? Current.WithoutLearner(silent.Id) : null;
     }
 
-    /// <summary>Called at every tick: measures whether learners keep up, and how long read replicas have been silent.</summary>
+    /// <summary>Called at every tick: measures whether learners keep up, and how long they have been silent.</summary>
     public void Tick()
     {
-        // Cap the elapsed time, so that a pause of this process does not make read replicas look silent.
+        // Cap the elapsed time, so that a pause of this process does not make learners look silent.
         long elapsedMs = Math.Min(state.NowMs - _tickMs, state.Options.HeartbeatIntervalMs);
         (_tickMs, _expired) = (state.NowMs, null);
         foreach (Progress follower in replicator.Followers)
         {
             follower.CatchUp?.Tick(follower, state.Log.Last.Index, state.NowMs);
-            if (follower.IsReadReplica && Current.IsMember(follower.Id))
+            if (Current.IsLearner(follower.Id))
             {
                 follower.SilentMs = replicator.IsResponsive(follower) ? 0 : follower.SilentMs + elapsedMs;
-                _expired ??= follower.SilentMs >= state.Options.ReadReplicaTimeoutMs ? follower : null;
+                _expired ??= follower.IsReadReplica && follower.SilentMs >= state.Options.ReadReplicaTimeoutMs ? follower : null;
             }
         }
     }
 
     /// <summary>True if the learner responds and has caught up, so that promoting it would not delay commits.</summary>
     public bool IsCaughtUp(Progress follower) => follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && IsResponsive(follower.Id);
+
+    /// <summary>Why a member, if it is a spare, has no place among the voters.</summary>
+    public SpareWait WaitOf(Member member) => member.IsSpare ? _spares.FindPlace(member, out _) : SpareWait.None;
+
+    private Configuration? NextChangeFor(Member learner)
+    {
+        if (!learner.IsSpare)
+        {
+            return learner.AutoPromote ? Promote(learner, learner.Replaces, force: false).Next : null;
+        }
+
+        if (_spares.IsDead(learner.Id) && replicator[learner.Id].SilentMs >= MinSpareSilenceMs)
+        {
+            return Current.WithoutLearner(learner.Id);
+        }
+
+        if (_spares.FindPlace(learner, out NodeId replaced) != SpareWait.None)
+        {
+            return null;
+        }
+
+        Configuration? next = Promote(learner, replaced, force: false).Next;
+        return next is null || replaced.IsNone ? next : WithSuccessorsAsSpares(replaced, next);
+    }
+
+    // An operator may have announced another successor for the dead voter. That learner has come too late, and must not become one voter too many.
+    private static Configuration WithSuccessorsAsSpares(NodeId replaced, Configuration next)
+        => next.Map(member => member.Replaces == replaced && member.AutoPromote ? member with { IsSpare = true } : member);
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(LearnerAddition add)
     {
@@ -103,11 +138,20 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NotALearner, null, add.Replaces);
         }
 
-        foreach (Member member in Current.Members)
+        bool autoPromote = add.AutoPromote && !add.IsReadReplica;
+        bool isSpare = add.IsSpare && autoPromote;
+        NodeId replaces = add.Replaces;
+        foreach (Member member in Current.Members.Where(member => member.Id != add.Replaces && IsTaken(member, add.Name, add.PeerAddress)))
         {
-            if (member.Id != add.Replaces && IsTaken(member, add.Name, add.PeerAddress))
+            // A new machine often gets the name or the address of the one that it succeeds.
+            if (!isSpare || !Current.IsVoter(member.Id) || !_spares.IsDead(member.Id))
             {
                 return (MembershipStatus.NameOrAddressTaken, null, member.Id);
+            }
+
+            if (member.Name == add.Name)
+            {
+                replaces = member.Id;
             }
         }
 
@@ -119,12 +163,20 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         var learner = new Member(Current.NextId, add.Name, add.PeerAddress, add.ClientAddress)
         {
             Instance = add.Instance,
-            AutoPromote = add.AutoPromote && !add.IsReadReplica,
-            Replaces = add.Replaces,
+            AutoPromote = autoPromote,
+            IsSpare = isSpare,
+            Replaces = replaces,
             Placement = add.Placement,
             IsReadReplica = add.IsReadReplica,
         };
-        return (MembershipStatus.Appended, Current.WithLearner(learner), learner.Id);
+        Configuration next = Current.WithLearner(learner);
+        if (isSpare && Current.WantedVoters == 1 && add.ExpectedVoters > 1)
+        {
+            // A restored or recovered cluster begins with one voter. Only the nodes that join it know how large it should be.
+            next = next.WithWantedVoters(add.ExpectedVoters);
+        }
+
+        return (MembershipStatus.Appended, next, learner.Id);
     }
 
     private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(LearnerPromotion promote)
@@ -139,11 +191,11 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NotALearner, null, promote.Id);
         }
 
-        (MembershipStatus status, Configuration? next) = Promote(learner, promote.Force);
+        (MembershipStatus status, Configuration? next) = Promote(learner, learner.Replaces, promote.Force);
         return (status, next, promote.Id);
     }
 
-    private (MembershipStatus Status, Configuration? Next) Promote(Member learner, bool force)
+    private (MembershipStatus Status, Configuration? Next) Promote(Member learner, NodeId replaced, bool force)
     {
         if (!IsCaughtUp(replicator[learner.Id]))
         {
@@ -155,7 +207,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (canHold is null ? MembershipStatus.ChangePending : MembershipStatus.TooSmall, null);
         }
 
-        NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != learner.Replaces), learner.Id];
+        NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != replaced), learner.Id];
         return CanCommit(voters) ? (MembershipStatus.Appended, Current.Enter(voters)) : (MembershipStatus.WouldLoseQuorum, null);
     }
 
@@ -207,8 +259,9 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 
         foreach (Member other in Current.Members)
         {
-            if (other.Id != update.Id && other.Id != member.Replaces && other.Replaces != update.Id
-                && (other.PeerAddress == update.PeerAddress || other.Name == update.Name))
+            // A spare may already share its address with a dead voter.
+            bool takesAddress = other.PeerAddress == update.PeerAddress && update.PeerAddress != member.PeerAddress;
+            if (other.Id != update.Id && other.Id != member.Replaces && other.Replaces != update.Id && (takesAddress || other.Name == update.Name))
             {
                 return (MembershipStatus.NameOrAddressTaken, null, other.Id);
             }
@@ -223,6 +276,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             Placement = update.Placement ?? member.Placement,
             IsReadReplica = member.IsReadReplica || update.MakesReadReplica,
             AutoPromote = member.AutoPromote && !update.MakesReadReplica,
+            IsSpare = member.IsSpare && !update.MakesReadReplica,
         };
         return updated == member ? (MembershipStatus.Unchanged, null, update.Id) : (MembershipStatus.Appended, Current.With(updated), update.Id);
     }

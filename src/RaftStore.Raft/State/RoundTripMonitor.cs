@@ -6,7 +6,7 @@ using RaftStore.Raft.Quorum;
 namespace RaftStore.Raft.State;
 
 /// <summary>Measures this voter's round trip to its nearest quorum, and collects the other voters' results. The monitor runs in every role, because a leader
-/// alone cannot tell whether its own links are slow or all links are.</summary>
+/// alone cannot tell whether its own links are slow or all links are. The same probes show which members are dead.</summary>
 /// <remarks>The reported round trip is the minimum over a window, because load delays only some probes, while a slow link delays all of them. The clock
 /// advances only at ticks, so each round trip is known only within bounds. The lower bound is measured at the last tick before the response, and the upper
 /// bound at the first tick after the response. If this node is too busy to handle a probe response at once, that delay does not affect the lower
@@ -24,6 +24,7 @@ internal sealed class RoundTripMonitor(CoreState state)
     private const int SilenceMs = 4 * IntervalMs;
 
     private readonly Queue<(long AtMs, long AtLeastMs, long AtMostMs)> _samples = new();
+    private readonly SilenceTracker _silence = new(state);
     private Configuration? _configuration;
     private PeerRoundTripState[] _peers = [];
     private long _previousTickMs;
@@ -63,6 +64,27 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
         : null;
 
+    /// <summary>True if this node, and with it a majority of the voters, has had no response from the member for
+    /// <see cref="RaftOptions.DeadMemberTimeoutMs"/>.</summary>
+    public bool IsSilentForMajority(NodeId member)
+    {
+        if (!_silence.SilentMembers.Contains(member))
+        {
+            return false;
+        }
+
+        int witnesses = 1;
+        foreach (PeerRoundTripState peer in _peers)
+        {
+            if (IsReached(peer) && peer.SilentMembers.Contains(member))
+            {
+                witnesses++;
+            }
+        }
+
+        return witnesses >= Majority.Of(state.Configuration.Voters.Length);
+    }
+
     /// <summary>Records that the given voter lost leadership without transferring it.</summary>
     public void LeaderFailed(NodeId leader) => Find(leader)?.Backoff.SteppedDown(StepDownReason.NewerTerm);
 
@@ -89,6 +111,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         {
             _nextRoundMs = state.NowMs + IntervalMs;
             StartRound();
+            MeasureSilence();
         }
     }
 
@@ -96,16 +119,18 @@ internal sealed class RoundTripMonitor(CoreState state)
     {
         bool isHealthy = state.NowMs >= _healthyFromMs && !state.IsDraining;
         var report = new VoterHealthReport(isHealthy, AtMostMs, BaselineMs, ReachedVoters, state.Backoff.ReturnDelayMs);
-        Send(new RoundTripResponse(state.Id, probe.From, probe.Term, probe.StampMs, report));
+        Send(new RoundTripResponse(state.Id, probe.From, probe.Term, probe.StampMs, report) { SilentMembers = _silence.SilentMembers });
     }
 
     public void Step(RoundTripResponse response)
     {
+        _silence.Heard(response.From);
         if (Find(response.From) is { } peer && response.StampMs > peer.StampMs && response.StampMs <= state.NowMs)
         {
             peer.StampMs = response.StampMs;
             peer.RespondedMs = state.NowMs;
             peer.Report = response.Report;
+            peer.SilentMembers = response.SilentMembers;
             peer.BaselineMs = Lower(peer.BaselineMs, response.Report.RoundTripMs);
             _hasNewResponses = true;
         }
@@ -180,6 +205,28 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
     }
 
+    // Silence is counted in probe rounds, so a pause of this process adds only one interval. It does not grow while this node reaches no majority, because
+    // the fault may then be its own.
+    private void MeasureSilence()
+    {
+        if (!state.IsVoter)
+        {
+            return;
+        }
+
+        Configuration configuration = state.Configuration;
+        Member[] spares = [.. configuration.Learners.Where(learner => learner.IsSpare)];
+        foreach (Member spare in spares)
+        {
+            Send(new RoundTripProbe(state.Id, spare.Id, state.Term, state.NowMs));
+        }
+
+        if (ReachedVoters + 1 >= Majority.Of(configuration.Voters.Length))
+        {
+            _silence.Advance(configuration.Voters.Where(voter => voter.Id != state.Id).Concat(spares), IntervalMs);
+        }
+    }
+
     // Drop a probe or probe response that would have to wait for a disk write, because the wait would distort the measured round trip.
     private void Send(Message message)
     {
@@ -214,6 +261,8 @@ internal sealed class RoundTripMonitor(CoreState state)
         public long RespondedMs { get; set; }
 
         public VoterHealthReport Report { get; set; }
+
+        public ImmutableArray<NodeId> SilentMembers { get; set; } = [];
 
         /// <summary>The peer's baseline, which is the lowest round trip that it has reported. A peer forgets its baseline when it restarts, so this node keeps
         /// a copy.</summary>

@@ -205,6 +205,12 @@ internal sealed class KvService(
             return ReadOutcome.Refused(refused);
         }
 
+        return await ReadBackSettingsAsync(call);
+    }
+
+    /// <summary>Reads the settings after a change. An error says that the change was made.</summary>
+    public async ValueTask<ReadOutcome> ReadBackSettingsAsync(ServiceCallContext call)
+    {
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
             ? after : ReadOutcome.Refused(

@@ -64,6 +64,11 @@ internal static class MemberProblems
         };
     }
 
+    /// <summary>The error for a spare whose name or address belongs to a member. The spare tries again, because that member may turn out to be dead.</summary>
+    public static Problem NotDeadYet(Member? holder) => new(ProblemType.NotProposed,
+        $"The member {holder?.Name} at {holder?.PeerAddress} has this node's name or peer address. If it is a voter or a spare, this node can join once it has "
+        + "been gone for --dead-member-timeout. Otherwise remove it, or use another name and address.");
+
     /// <summary>The error for a change that the cluster's members do not allow.</summary>
     public static Problem Conflict(string detail) => new(ProblemType.MemberConflict, detail);
 }

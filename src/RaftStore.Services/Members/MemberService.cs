@@ -22,10 +22,21 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
     /// <inheritdoc cref="Member.IsReadReplica"/>
     public bool IsReadReplica { get; init; }
 
+    /// <inheritdoc cref="Member.IsSpare"/>
+    public bool IsSpare { get; init; }
+
+    /// <inheritdoc cref="LearnerAddition.ExpectedVoters"/>
+    public int ExpectedVoters { get; init; }
+
     /// <summary>The change that adds this member.</summary>
     /// <param name="replaces">The voter to replace, or none.</param>
-    public LearnerAddition ToAddition(NodeId replaces) =>
-        new(Name, Peer, Client ?? "", AutoPromote, replaces, Instance) { Placement = Placement, IsReadReplica = IsReadReplica };
+    public LearnerAddition ToAddition(NodeId replaces) => new(Name, Peer, Client ?? "", AutoPromote, replaces, Instance)
+    {
+        Placement = Placement,
+        IsReadReplica = IsReadReplica,
+        IsSpare = IsSpare,
+        ExpectedVoters = ExpectedVoters,
+    };
 
     /// <summary>Builds a membership change that gives an existing member this record's name, addresses and other settings.</summary>
     public MemberUpdate ToUpdate(NodeId id) =>
@@ -117,7 +128,13 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
             }
         }
 
-        return await (rejoins ? RejoinAsync(call, added) : AddAsync(call, added, NodeId.None, force));
+        MemberChangeOutcome joined = await (rejoins ? RejoinAsync(call, added) : AddAsync(call, added, NodeId.None, force));
+        if (added.IsSpare && joined.Outcome.Result is AdminResult.NameOrAddressTaken or AdminResult.ClaimedByAnother)
+        {
+            return joined with { Problem = MemberProblems.NotDeadYet(joined.Members.Find(joined.Outcome.Member)) };
+        }
+
+        return joined;
     }
 
     /// <summary>Adds a node that may have lost its data directory. The node replaces any member with the same name and peer address. The node gets a new id,
@@ -128,16 +145,22 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
         Func<ValueTask<Problem?>> check = () => _reachability.CheckNewAsync(added);
         if (Members.Learners.FirstOrDefault(learner => learner.Instance != 0 && IsLost(learner)) is { } lost)
         {
-            // The new member inherits the lost learner's role: permanent learner, read replica, or replacement for a voter.
-            NewMember successor = added with { AutoPromote = lost.AutoPromote, IsReadReplica = added.IsReadReplica || lost.IsReadReplica };
+            // The new member inherits the lost learner's role: permanent learner, spare, read replica, or replacement for a voter.
+            NewMember successor = added with
+            {
+                AutoPromote = lost.AutoPromote,
+                IsSpare = lost.IsSpare,
+                IsReadReplica = added.IsReadReplica || lost.IsReadReplica,
+            };
             MemberChangeOutcome removed = await ChangeAsync(
                 call, new MemberRemoval(lost.Id, Force: false), check);
             return removed.Problem is not null ? removed : await ChangeAsync(call, successor.ToAddition(lost.Replaces), check);
         }
 
+        // The check proves that the voter's directory is lost, so its successor need not wait as a spare.
         Configuration members = Members;
         return members.Members.LastOrDefault(member => member.Name == added.Name) is { } voter && !members.IsLearner(voter.Id) && IsLost(voter)
-            ? await ChangeAsync(call, added.ToAddition(voter.Id), check)
+            ? await ChangeAsync(call, added.ToAddition(voter.Id) with { IsSpare = false }, check)
             : await AddAsync(call, added, NodeId.None, force: false);
 
         bool IsLost(Member member) => member.Name == added.Name && member.PeerAddress == added.Peer && member.Instance != added.Instance;
@@ -155,6 +178,15 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
     /// <summary>Promotes a learner to a voter.</summary>
     /// <param name="force">True to promote the learner even if it has too little memory for the store.</param>
     public ValueTask<MemberChangeOutcome> PromoteAsync(ServiceCallContext call, NodeId id, bool force) => ChangeAsync(call, new LearnerPromotion(id, force));
+
+    /// <summary>Changes the wanted number of voters.</summary>
+    /// <param name="count">From 1 to <see cref="Configuration.MaxWantedVoters"/>.</param>
+    public async ValueTask<MemberChangeOutcome> SetWantedVotersAsync(ServiceCallContext call, int count)
+    {
+        MemberChangeOutcome outcome = await ChangeAsync(call, new WantedVotersChange(count));
+        call.Audit?.NoteAbout($"voters={count}");
+        return outcome;
+    }
 
     /// <summary>Repairs a quarantined member's state. A long repair continues in the background after this method returns.</summary>
     /// <param name="trusts">True to accept the member's current state as correct. The member's state cannot be accepted as correct if a majority of the members

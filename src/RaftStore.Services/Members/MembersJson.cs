@@ -22,6 +22,8 @@ internal static class MembersJson
         {
             Placement = new Placement(body.Zone ?? "", body.LeaderPriority ?? 0),
             IsReadReplica = body.ReadReplica == true,
+            IsSpare = body.Spare == true,
+            ExpectedVoters = body.BootstrapExpect ?? 0,
         };
         if (!NodeName.IsValid(body.Name))
         {
@@ -36,6 +38,11 @@ internal static class MembersJson
         if (body.LeaderPriority is < -ServerSettings.MaxLeaderPriority or > ServerSettings.MaxLeaderPriority)
         {
             return Invalid($"'leaderPriority' must be from -{ServerSettings.MaxLeaderPriority} to {ServerSettings.MaxLeaderPriority}.");
+        }
+
+        if (body.BootstrapExpect is < 0 or > Configuration.MaxWantedVoters)
+        {
+            return Invalid($"'bootstrapExpect' must be from 0 to {Configuration.MaxWantedVoters}.");
         }
 
         if (body.Rejoin == true && instance == 0)

@@ -18,7 +18,7 @@ internal sealed record MemberOutput(
     string? Zone, int? LeaderPriority, bool? ReadReplica,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Peer,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Client,
-    bool? Healthy, bool HasLogSpace, bool HasMemory, bool? CaughtUp, long? SnapshotHeldBytes, long? SnapshotBytes);
+    bool? Healthy, bool HasLogSpace, bool HasMemory, bool? CaughtUp, long? SnapshotHeldBytes, long? SnapshotBytes, string? WaitsFor);
 
 internal sealed record StatusOutput(
     string? ClusterId,

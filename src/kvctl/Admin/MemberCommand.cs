@@ -268,6 +268,7 @@ internal static class MemberCommand
             isFromLeader ? HealthOf(member) : "unknown",
         ]), "match", "lag", "id", "client");
         PlacementFormatter.PrintSummary(session, cluster);
+        LearnerNotes.Print(session, cluster);
         if (!isFromLeader)
         {
             session.Note("no leader responds, and only a leader knows who is healthy; kvctl status asks every node itself");
@@ -301,5 +302,5 @@ internal static class MemberCommand
         cluster.Members.Select(member => new MemberOutput(
             member.Id, member.Name, member.Role, member.Zone, member.LeaderPriority, member.ReadReplica == true ? true : null, member.Peer, member.Client,
             Healthy: IsFromLeader(cluster) ? member.Healthy == true : null,
-            member.HasLogSpace != false, member.HasMemory != false, member.CaughtUp, member.Snapshot?.HeldBytes, member.Snapshot?.Bytes)));
+            member.HasLogSpace != false, member.HasMemory != false, member.CaughtUp, member.Snapshot?.HeldBytes, member.Snapshot?.Bytes, member.WaitsFor)));
 }

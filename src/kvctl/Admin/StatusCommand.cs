@@ -41,6 +41,7 @@ internal static class StatusCommand
             TablePrinter.Print(session.Io, Headings(view), view.Rows.Select(row => Cells(row, view)), OptionalColumns);
             PlacementFormatter.PrintSummary(session, view.Cluster);
             PrintMemory(session, view);
+            LearnerNotes.Print(session, view.Cluster);
         }
 
         if (view.Rows.FirstOrDefault(row => row.Status?.Quota is { Alarm: true }) is { } full)

@@ -26,7 +26,7 @@ public sealed class SettingsApiTests : IAsyncLifetime
     public async Task Get_NewCluster_ShowsAllSettings()
     {
         const string Fresh = """{"quotaBytes":704643072,"keyBytesMax":65536,"valueBytesMax":1572864,"requestCostMax":"""
-            + """3000000,"historyAge":"none","historyPercent":25,"historyRevisionsMin":1000,"readOnly":0,"clientLeasesMax":0}""";
+            + """3000000,"historyAge":"none","historyPercent":25,"historyRevisionsMin":1000,"readOnly":0,"clientLeasesMax":0,"voters":1}""";
 
         Assert.Equal(Fresh, await _server.Client.GetStringAsync(Path));
         Assert.Equal(Fresh, await _server.Client.GetStringAsync(Path + "?consistency=stale"));
@@ -47,6 +47,22 @@ public sealed class SettingsApiTests : IAsyncLifetime
         Assert.Equal("1", response.Header("RaftStore-Revision"));
         await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("ninebytes", 1));
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("eightbyt", 1)).StatusCode);
+    }
+
+    [Fact]
+    public async Task Patch_Voters_ChangesOnlyAloneAndInItsRange()
+    {
+        string[] refused = ["""{"voters":0}""", """{"voters":16}""", """{"voters":"3"}""", """{"voters":3,"keyBytesMax":8}"""];
+        foreach (string body in refused)
+        {
+            Assert.Contains("'voters'", await ProblemAssert.IsAsync(ProblemType.InvalidSetting, await PatchAsync(body)));
+        }
+
+        using HttpResponseMessage response = await PatchAsync("""{"voters":3}""");
+
+        JsonObject settings = await response.JsonAsync();
+        Assert.Equal((3, 65536), ((int)settings["voters"]!, (int)settings["keyBytesMax"]!));
+        Assert.Equal(settings.ToJsonString(), await _server.Client.GetStringAsync(Path));
     }
 
     [Fact]

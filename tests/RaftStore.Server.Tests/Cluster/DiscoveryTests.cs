@@ -6,10 +6,10 @@ namespace RaftStore.Cluster.Tests;
 /// 127.0.0.1, 127.0.0.2 and so on, which all are this machine.</summary>
 public sealed class DiscoveryTests
 {
-    private const string Name = "raftstore.test";
+    private const string Name = DiscoveringNode.DnsName;
 
     [Fact]
-    public async Task Nodes_FoundByDns_FormOneClusterAndLetAFourthJoin()
+    public async Task Nodes_FoundByDns_FormOneClusterAndKeepAFourthAsASpare()
     {
         using DnsResponder dns = new();
         using TestCluster cluster = new(Launchers.Any, size: 0);
@@ -32,6 +32,13 @@ public sealed class DiscoveryTests
         dns.Show(Name, [.. nodes.Select(node => node.Host)]);
         nodes[3].Start();
         await AllReadyAsync(cluster, nodes);
+        await cluster.HoldsAsync("kvctl says why the fourth waits", async () =>
+            (await ServerProcess.KvctlAsync("member", "list", "--endpoints", nodes[0].Http.Address)).Output.Contains("n4 waits as a spare"));
+        Assert.Equal("learner", await RoleAsync(nodes[0], "n4"));
+
+        // The spare forwards the change to the leader.
+        await cluster.HoldsAsync("four voters are wanted", async () =>
+            (await nodes[3].Http.SendJsonAsync(HttpMethod.Patch, "/v1/cluster/settings", """{"voters":4}""")).Body.Contains("\"voters\":4"));
         await cluster.HoldsAsync("the fourth has a vote", async () => await RoleAsync(nodes[0], "n4") == "voter", TimeSpan.FromMinutes(2));
         Assert.Equal(1, await CountClustersAsync(nodes));
 
@@ -160,46 +167,6 @@ public sealed class DiscoveryTests
         foreach (DiscoveringNode node in nodes)
         {
             node.Dispose();
-        }
-    }
-
-    /// <summary>A node with its own address, which gets a DNS name instead of a list of initial members.</summary>
-    private sealed class DiscoveringNode : IDisposable
-    {
-        private readonly string[] _arguments;
-        private IRunningProgram? _server;
-
-        public DiscoveringNode(TestCluster cluster, string name, int host, int peerPort, DnsResponder dns, int expect, string? directory = null)
-        {
-            Name = name;
-            Host = $"127.0.0.{host}";
-            PeerAddress = $"{Host}:{peerPort}";
-            string client = $"http://{Host}:{Ports.Next()}";
-            Http = new NodeClient(client);
-            _arguments =
-            [
-                "--name", name, "--data", Path.Combine(cluster.Directory, directory ?? name), "--listen", client, "--peer-listen", PeerAddress,
-                "--discover", $"dns://{DiscoveryTests.Name}:{peerPort}?server={dns.EndPoint}",
-                    "--bootstrap-expect", expect.ToString(),
-            ];
-        }
-
-        public string Name { get; }
-
-        public string Host { get; }
-
-        public string PeerAddress { get; }
-
-        public NodeClient Http { get; }
-
-        public string Output => _server?.Output ?? "";
-
-        public void Start() => _server = Launchers.Any.Start(_arguments);
-
-        public void Dispose()
-        {
-            _server?.Dispose();
-            Http.Dispose();
         }
     }
 }

@@ -52,6 +52,8 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal(("raft.example", 7500, 5), (settings.Discover.Name, settings.Discover.Port, settings.BootstrapExpect));
         Assert.Null(Load("--name", "a", "--discover", "dns://raft.example:7500").Discover!.Server);
         Assert.Equal(0, Load("--name", "a", "--discover", "dns://raft.example:7500").BootstrapExpect);
+        Assert.Equal(60_000, settings.DeadMemberTimeoutMs);
+        Assert.Null(Load("--dead-member-timeout", "none").DeadMemberTimeoutMs);
     }
 
     [Fact]
@@ -210,6 +212,7 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--zone eu/1", "--zone 'eu/1' is not a zone's name")]
     [InlineData("--leader-priority high", "--leader-priority 'high' must be a whole number")]
     [InlineData("--read-replica", "--read-replica joins a running cluster")]
+    [InlineData("--dead-member-timeout 0s", "must be from 1000ms")]
     [InlineData("--bootstrap-expect 3", "--bootstrap-expect needs --discover")]
     [InlineData("--name a --discover dns://x:1 --bootstrap-expect 0", "--bootstrap-expect '0' must be a whole number from 1 to 15")]
     [InlineData("--name a --discover dns://x:1 --bootstrap-expect 16", "from 1 to 15")]

@@ -12,6 +12,7 @@ internal sealed class DeployedCluster
 {
     private readonly RandomStream _random;
     private readonly List<DeployedNode> _nodes = [];
+    private readonly List<DeployedNode> _originals;
 
     public DeployedCluster(SimulatedWorld world)
     {
@@ -19,22 +20,28 @@ internal sealed class DeployedCluster
         _random = new RandomStream(world.Seed, "deployment");
         Rules = new DeploymentInvariants(this);
         UsesDiscovery = _random.OneIn(2);
-        Originals = [.. Enumerable.Range(0, world.Profile.Machines).Select(_ => new DeployedNode(this, world.AddMachine(), isCopy: false))];
+        _originals = [.. Enumerable.Range(0, world.Profile.Machines).Select(_ => new DeployedNode(this, world.AddMachine(), isCopy: false))];
         _nodes.AddRange(Originals);
         world.Deployment = this;
         world.Started += machine => Rules.Started(machine.Deployed!);
         world.AfterChecks += machine => Rules.AfterIteration(machine.Deployed!);
     }
 
+    /// <summary>Raised when a member has received a frame (sender, receiver).</summary>
+    public event Action<NodeId, NodeId>? Received;
+
     public SimulatedWorld World { get; }
 
     public DeploymentInvariants Rules { get; }
 
     /// <summary>True if the nodes start with <c>--discover</c>, false for <c>--cluster</c>.</summary>
-    public bool UsesDiscovery { get; }
+    public bool UsesDiscovery { get; init; }
+
+    /// <summary>The nodes' <c>--dead-member-timeout</c>.</summary>
+    public long DeadMemberTimeoutMs { get; init; } = 60_000;
 
     /// <summary>The nodes that belong in the cluster.</summary>
-    public IReadOnlyList<DeployedNode> Originals { get; }
+    public IReadOnlyList<DeployedNode> Originals => _originals;
 
     /// <summary>The originals, and the copies that exist now.</summary>
     public IReadOnlyList<DeployedNode> Nodes => _nodes;
@@ -69,14 +76,29 @@ internal sealed class DeployedCluster
         return copy;
     }
 
-    public void Remove(DeployedNode copy)
+    /// <summary>Starts a node with an empty disk and the usual flags on a new machine.</summary>
+    public DeployedNode Add(SimulatedMachine machine)
     {
-        if (_nodes.Remove(copy))
+        DeployedNode node = new(this, machine, isCopy: false) { Group = Originals };
+        _originals.Add(node);
+        _nodes.Add(node);
+        World.Trace.Print($"{node} is created");
+        node.StartAfter(_random.Between(1, 1_000_000));
+        return node;
+    }
+
+    /// <param name="cutsPower">True if no peer sees the node's connections end.</param>
+    public void Remove(DeployedNode node, bool cutsPower = false)
+    {
+        _originals.Remove(node);
+        if (_nodes.Remove(node))
         {
-            copy.Stop("its machine is deleted");
-            copy.Machine.PowerOffForGood();
+            node.Stop("its machine is deleted", cutsPower);
+            node.Machine.PowerOffForGood();
         }
     }
+
+    public void OnReceived(NodeId sender, NodeId receiver) => Received?.Invoke(sender, receiver);
 
     /// <summary>Called when a node has learned that its directory is an older copy.</summary>
     /// <param name="hasDiskFailed">True if a fault of the disk may have kept the node from marking its directory.</param>

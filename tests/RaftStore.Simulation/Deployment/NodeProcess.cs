@@ -180,7 +180,8 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
             PeerListen = node.Address,
             InitialMembers = [.. (discovers ? [node] : node.Group).Select(member => new InitialMember(member.Name, member.Address))],
             Discover = discovers ? new DiscoveryTarget("cluster", Port: 1, Server: null) : null,
-            BootstrapExpect = node.Group.Count,
+            BootstrapExpect = cluster.World.Profile.Machines,
+            Zone = node.Machine.Zone,
         };
     }
 

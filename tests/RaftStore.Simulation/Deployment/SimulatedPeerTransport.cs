@@ -67,6 +67,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
     {
         if (_links.Values.FirstOrDefault(link => link.Incoming?.From.Key == machine) is { } sender)
         {
+            _cluster.OnReceived(sender.Peer.Id, Self.Id);
             Node.Machine.Receive(sender.Peer.Id, channel, frame);
         }
     }

@@ -366,6 +366,7 @@ internal sealed class SimulatedMachine : IPeerTransport
                 CatchUpBytes = _world.Profile.CatchUpBytes,
                 LogFetchBytes = 4 << 10,
                 ReadReplicaTimeoutMs = 3_000,
+                DeadMemberTimeoutMs = _world.Deployment?.DeadMemberTimeoutMs,
                 ShortensFirstElection = true,
             },
             SnapshotLogBytes = SnapshotLogBytes,

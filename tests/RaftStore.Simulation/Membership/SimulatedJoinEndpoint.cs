@@ -27,10 +27,10 @@ internal sealed class SimulatedJoinEndpoint(SimulatedWorld world, MembershipWork
         Configuration members = asked.Replica!.Status.AppliedConfiguration;
         Member? present = members.Members.LastOrDefault(member => member.Name == request.Name);
 
-        // If this is a retry, or an operator has already added the node, update the existing member.
+        // If this is a retry, or an operator has already added the node, update the existing member. Spares belong to the scenario "healing".
         MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == added.Instance)
             ? new MemberUpdate(present.Id, added.Peer, added.Client, added.Instance)
-            : (added with { AutoPromote = autoPromote }).ToAddition(_replaces);
+            : (added with { AutoPromote = autoPromote, IsSpare = false }).ToAddition(_replaces);
         TaskCompletionSource<(HttpStatusCode, string)> response = new();
         membership.Run(AdminOperation.Change(asked, change, TimeoutMs, outcome =>
         {

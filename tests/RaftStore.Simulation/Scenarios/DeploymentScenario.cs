@@ -1,4 +1,3 @@
-using RaftStore.Kv.Commands;
 using RaftStore.Simulation.Deployment;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
@@ -12,11 +11,8 @@ namespace RaftStore.Simulation.Scenarios;
 internal sealed class DeploymentScenario(SimulatedWorld world)
 {
     private const long FaultyMs = 30_000;
-    private const long WriteTimeoutMs = 3_000;
 
-    private readonly RandomStream _random = new(world.Seed, "writes of the deployment");
     private readonly DeployedCluster _cluster = new(world);
-    private int _writes;
 
     private DeploymentInvariants Rules => _cluster.Rules;
 
@@ -46,12 +42,12 @@ internal sealed class DeploymentScenario(SimulatedWorld world)
     {
         _cluster.Deploy();
         world.Settle(FindPending);
-        world.Every("writes", 100, Write);
+        world.Every("writes", 100, new DeploymentWriter(_cluster).Write);
         world.StartFaults();
         world.Within(faultyMs, () => Rules.Exclusion is not null);
         if (Rules.Exclusion is null)
         {
-            _cluster.Nodes.Where(node => node.IsCopy).ToList().ForEach(_cluster.Remove);
+            _cluster.Nodes.Where(node => node.IsCopy).ToList().ForEach(copy => _cluster.Remove(copy));
             world.Heal();
             world.Settle(FindPending);
         }
@@ -67,22 +63,4 @@ internal sealed class DeploymentScenario(SimulatedWorld world)
     }
 
     private string FindPending() => Rules.Exclusion is null ? Rules.FindUnsettled() : "";
-
-    // Clients write through the copies too, but only the originals' acknowledgements count.
-    private void Write()
-    {
-        if (_cluster.Nodes[_random.Below(_cluster.Nodes.Count)].Process is { Replica: { } replica } process)
-        {
-            byte[] key = Encoding.ASCII.GetBytes($"key-{++_writes}");
-            int earlierCount = Rules.AcknowledgedCount;
-            process.Start(async () =>
-            {
-                WriteOutcome outcome = await replica.WriteAsync(PutCommand.Encode(key, key), process.Clock.NowMs + WriteTimeoutMs);
-                if (outcome.Certainty == WriteCertainty.Applied && !process.Node.IsCopy)
-                {
-                    Rules.Acknowledged(process.Node, key, earlierCount);
-                }
-            });
-        }
-    }
 }

@@ -21,6 +21,9 @@ internal sealed record Scenario(
     public static Scenario Deployment { get; } =
         new("deployment", 40, WorldParts.Addresses, DeploymentScenario.Draw, world => new DeploymentScenario(world).Run(), CoveragePoints.OfDeployments);
 
+    public static Scenario Healing { get; } =
+        new("healing", 12, WorldParts.None, HealingScenario.Draw, world => new HealingScenario(world).Run(), CoveragePoints.OfHealing);
+
     public static Scenario Leases { get; } = new("leases", 20, UsualParts, LeaseScenario.Draw, LeaseScenario.Run, CoveragePoints.OfLeases);
 
     public static Scenario Backups { get; } =
@@ -32,7 +35,7 @@ internal sealed record Scenario(
     public static Scenario Etcd { get; } =
         new("etcd", 12, UsualParts | WorldParts.Applications, ClientScenario.Draw, ClientScenario.RunEtcdClients, CoveragePoints.OfEtcd);
 
-    public static IReadOnlyList<Scenario> All { get; } = [Cluster, Deployment, Leases, Backups, Client, Etcd];
+    public static IReadOnlyList<Scenario> All { get; } = [Cluster, Deployment, Healing, Leases, Backups, Client, Etcd];
 
     public static Scenario? Find(string name) => All.FirstOrDefault(scenario => scenario.Name == name);
 
@@ -40,6 +43,12 @@ internal sealed record Scenario(
     {
         // An archive can tell the time only if some clock is right.
         if (Parts.HasFlag(WorldParts.Bucket) && fault == Fault.ClockSkew)
+        {
+            return false;
+        }
+
+        // If machines move between zones, a spare may rightly wait for ever.
+        if (this == Healing && fault == Fault.Zone)
         {
             return false;
         }

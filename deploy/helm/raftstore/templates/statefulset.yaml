@@ -63,6 +63,8 @@ spec:
             # A new cluster forms only if all volumes are empty.
             - --bootstrap-expect=$(REPLICAS)
             - --rejoin
+            # A pod keeps its name, and replaces its own member. So no pod is a spare: each one that is added becomes a voter.
+            - --dead-member-timeout=none
             {{- with .Values.leaderZones }}
             - {{ print "--leader-zones=" (join "," .) | quote }}
             {{- end }}

@@ -84,7 +84,7 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
         Name = MemberService.IsNameless(member) ? null : member.Name,
         PeerUrls = [(settings.PeerTls is null ? "http://" : "https://") + member.PeerAddress],
         ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
-        IsLearner = configuration.IsLearner(member.Id) && !member.AutoPromote,
+        IsLearner = configuration.IsLearner(member.Id) && (!member.AutoPromote || member.IsSpare),
     };
 
     private NodeId Find(ulong id)

@@ -125,7 +125,19 @@ internal sealed class ClusterEndpoints(
         LeaderPriority: member.Member.LeaderPriority == 0 ? null : member.Member.LeaderPriority,
         ReadReplica: member.Member.IsReadReplica ? true : null,
         Stalled: member.IsStalled ? true : null,
-        TooSmall: member.IsTooSmall ? true : null);
+        TooSmall: member.IsTooSmall ? true : null,
+        WaitsFor: view.FromLeader ? WaitOf(member) : null);
+
+    private static string? WaitOf(ClusterMemberView member) => member switch
+    {
+        { IsVoter: true } or { Member.IsReadReplica: true } => null,
+        { IsTooSmall: true } => "memory",
+        { IsCaughtUp: false } => "catch-up",
+        { Member.AutoPromote: false } => "promote",
+        { SpareWait: SpareWait.Vacancy } => "vacancy",
+        { SpareWait: SpareWait.Zone } => "zone",
+        _ => null,
+    };
 
     /// <summary>A member is healthy if it responded to the leader within an election timeout.</summary>
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>

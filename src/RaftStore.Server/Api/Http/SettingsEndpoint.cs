@@ -1,10 +1,11 @@
 using RaftStore.Kv;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster/settings</c>: shows the cluster's settings, and changes several of them at once.</summary>
-internal sealed class SettingsEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
+internal sealed class SettingsEndpoint(NodeService host, KvService store, MemberService members, BodyReader bodies, CommonHeaders common)
 {
     public void Map(IEndpointRouteBuilder app)
     {
@@ -24,10 +25,32 @@ internal sealed class SettingsEndpoint(KvService store, BodyReader bodies, Commo
 
         (Dictionary<string, JsonElement> body, Problem? invalid) =
             await bodies.ReadJsonAsync<Dictionary<string, JsonElement>>(context, request, SettingsJson.Limits);
+        if (invalid is null && body.ContainsKey(SettingsJson.Voters))
+        {
+            return await ChangeVotersAsync(context, request, body);
+        }
+
         List<KvSettingChange> changes = [];
         return invalid ?? SettingsJson.Validate(body, changes) ?? Write(context, await store.ChangeSettingsAsync(request.Call, changes));
     }
 
-    private Problem? Write(HttpContext context, ReadOutcome read) =>
-        read.Problem ?? common.WriteJson(context.Response, SettingsJson.From(read.View!.Limits), read.View.Revision);
+    private async ValueTask<Problem?> ChangeVotersAsync(HttpContext context, ApiRequest request, Dictionary<string, JsonElement> body)
+    {
+        if (SettingsJson.ValidateVoters(body, out int count) is { } invalid)
+        {
+            return invalid;
+        }
+
+        MemberChangeOutcome outcome = await members.SetWantedVotersAsync(request.Call, count);
+        if (outcome.Problem is not null)
+        {
+            return outcome.Problem;
+        }
+
+        ReadOutcome read = await store.ReadBackSettingsAsync(request.Call);
+        return Write(context, read);
+    }
+
+    private Problem? Write(HttpContext context, ReadOutcome read) => read.Problem
+        ?? common.WriteJson(context.Response, SettingsJson.From(read.View!.Limits, host.Status.AppliedConfiguration), read.View.Revision);
 }

@@ -67,6 +67,17 @@ public sealed class FrameDecoderTests
     }
 
     [Fact]
+    public void TryDecode_SilentMembers_RoundTripInTheReleasedBytes()
+    {
+        RoundTripResponse response = FrameSamples.Messages().OfType<RoundTripResponse>().Single() with { SilentMembers = [N3, N4] };
+
+        byte[] frame = FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, response, out _));
+
+        Assert.EndsWith("1027000000000000" + "03000000" + "04000000", Convert.ToHexString(frame));
+        Assert.Equal<NodeId>([N3, N4], Assert.IsType<RoundTripResponse>(Decode(frame)).SilentMembers);
+    }
+
+    [Fact]
     public void TryDecode_SnapshotChunk_RoundTrips()
     {
         InstallSnapshot chunk = Assert.IsType<InstallSnapshot>(Decode(FrameSamples.Bytes(FrameSamples.Chunk())));

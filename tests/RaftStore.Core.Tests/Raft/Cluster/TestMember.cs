@@ -69,6 +69,7 @@ internal sealed class TestMember(NodeId id, RaftOptions options, Configuration c
             MaxInflightBytes = options.MaxInflightBytes,
             MaxInflightMessages = options.MaxInflightMessages,
             MaxPendingReads = options.MaxPendingReads,
+            DeadMemberTimeoutMs = options.DeadMemberTimeoutMs,
         };
         Raft = new RaftNode(seeded, initial);
     }

@@ -37,6 +37,21 @@ public sealed class ConfigurationCodecTests
             + "03000000" + "04" + "01000000" + "8877665544332211" + "0200C3BC" + "0300683A33" + "010075",
             Convert.ToHexString(ConfigurationCodec.Encode(Sample)));
 
+    [Fact]
+    public void Encode_SpareAndAVacancy_ReturnsGoldenBytes()
+    {
+        Configuration waiting = new([new Member(N1, "a", "", "")], [], [new Member(N2, "b", "", "") { AutoPromote = true, IsSpare = true }], N3, 3);
+
+        byte[] bytes = ConfigurationCodec.Encode(waiting);
+
+        Assert.Equal(
+            "0103020003000000" + "01000000" + "01" + "00000000" + "0000000000000000" + "010061" + "0000" + "0000"
+            + "02000000" + "14" + "00000000" + "0000000000000000" + "010062" + "0000" + "0000",
+            Convert.ToHexString(bytes));
+        Assert.Equal(3, ConfigurationCodec.TryDecode(bytes)!.WantedVoters);
+        Assert.Equal<Member>(waiting.Members, ConfigurationCodec.TryDecode(bytes)!.Members);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -1,0 +1,62 @@
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Deployment;
+
+/// <summary>Deletes machines, and starts a new one in the same zone for each that is gone. It never sends the cluster a request.</summary>
+internal sealed class Autoscaler(DeployedCluster cluster)
+{
+    private readonly RandomStream _random = new(cluster.World.Seed, "autoscaler");
+    private readonly List<NodeId> _deleted = [];
+    private int _ordered;
+
+    /// <summary>True if no new machine is about to be created.</summary>
+    public bool IsIdle => _ordered == 0;
+
+    private SimulatedWorld World => cluster.World;
+
+    /// <summary>Deletes any member's machine, unless the cluster would then have lost its majority for good.</summary>
+    public void DeleteOne()
+    {
+        _deleted.RemoveAll(id => cluster.Nodes.Any(node => node.Machine.Replica?.Status.AppliedConfiguration.WasRemoved(id) == true));
+        DeployedNode victim = cluster.Nodes[_random.Below(cluster.Nodes.Count)];
+        if (_deleted.Count < World.Profile.Machines / 2 && victim.Machine.MayRun)
+        {
+            _deleted.Add(victim.Machine.Id);
+            World.Coverage.Hit("leader's machine deleted", victim.Machine == World.Leader ? 1 : 0);
+            World.Coverage.Hit("second machine deleted before the first was replaced", _deleted.Count - 1);
+            Replace(victim);
+        }
+    }
+
+    /// <summary>Replaces a node that has stopped because it was removed, for example after it was cut off for too long.</summary>
+    public void OnEnded(SimulatedMachine machine)
+    {
+        if (machine.HasLeft)
+        {
+            _ordered++;
+            World.Events.After(1, () =>
+            {
+                _ordered--;
+                Replace(machine.Deployed!);
+            });
+        }
+    }
+
+    private void Replace(DeployedNode old)
+    {
+        cluster.Remove(old, cutsPower: _random.OneIn(2));
+        string? name = _random.OneIn(4) ? old.Name : null;
+        string? address = _random.OneIn(4) ? old.Address : null;
+        _ordered++;
+        World.Events.After(_random.Between(1, 1500 * cluster.DeadMemberTimeoutMs), () =>
+        {
+            _ordered--;
+            World.Coverage.Hit("new machine got a dead one's name", name is null ? 0 : 1);
+            World.Coverage.Hit("new machine got a dead one's address", address is null ? 0 : 1);
+            SimulatedMachine machine = World.AddMachine(name, address);
+            machine.Zone = old.Machine.Zone;
+            cluster.Add(machine);
+        });
+    }
+}
