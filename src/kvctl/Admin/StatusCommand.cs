@@ -41,6 +41,7 @@ internal static class StatusCommand
             TablePrinter.Print(session.Io, Headings(view), view.Rows.Select(row => Cells(row, view)), OptionalColumns);
             PlacementFormatter.PrintSummary(session, view.Cluster);
             PrintMemory(session, view);
+            LearnerNotes.Print(session, view.Cluster);
         }
 
         var reports = view.Rows.SelectMany(row => row.Status?.Problems ?? [], (row, problem) => (row.Name, Problem: problem));
