@@ -36,6 +36,8 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
         new("running", OutOfService, FindShutdown, "Wait until it has stopped."),
         new("data_corruption", OutOfService, FindCorruption, $"Keep a copy of its data directory, report this, and run kvctl member repair {settings.Name}."),
         new(SerializableRead, OutOfService, FindMissingState, "Wait. If this lasts, read its log."),
+        new("files", OutOfService, FindLostFiles, "Do not stop the node. If it cannot write its files again, save its state with kvctl snapshot save "
+            + $"rescue.snap --consistency stale --endpoints {settings.Advertise}. See 'Files have vanished' in docs/troubleshooting.md."),
         new("cluster_id", OutOfService, () => FindForeignNodes(isOutnumbered: true), CorrectAddresses),
         new(LinearizableRead, OutOfService, FindMissingQuorum,
             "Start the voters that are down. Check the network between the peer addresses, the peer certificates, and its log."),
@@ -47,6 +49,7 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
         new("quota", Degraded, FindFullStore, "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
             + "If the cluster is read-only, then run kvctl settings set readOnly=0."),
         new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
+        new("audit_log", Warning, FindAuditFailure, "Free space on its disk, or correct the path and its permissions. The node resumes by itself."),
         new("backups", Warning, FindFailingBackups,
             "Check that the target is reachable and has space, and that the credentials are valid. Meanwhile, run kvctl snapshot save."),
         new("certificates", Warning, FindExpiringCertificate,
@@ -125,6 +128,13 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
         return node.ReadReplicaProblem is { } problem ? new(problem.Detail) : null;
     }
 
+    private HealthFault? FindLostFiles() => node.StatusOrNull?.LostFiles switch
+    {
+        null => null,
+        { Obstacle: null } lost => new("Files have vanished from the data directory, and the node is writing them again", lost.Path),
+        var lost => new("Files have vanished from the data directory, and the node cannot write them again", lost.Obstacle),
+    };
+
     private HealthFault? FindForeignNodes(bool isOutnumbered)
     {
         ForeignNodes found = node.Host.ForeignNodes;
@@ -147,7 +157,7 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
     /// <summary>A node without a usable state cannot serve reads either, but another check says why.</summary>
     private HealthFault? FindMissingQuorum()
     {
-        if (node.StatusOrNull is not { Loading: null, Divergence: null } status)
+        if (node.StatusOrNull is not { Loading: null, Divergence: null, LostFiles: null } status)
         {
             return null;
         }
@@ -202,6 +212,8 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
 
         return quota.IsNearlyFull ? new("The store is full or nearly full. At its quota, puts are refused") : null;
     }
+
+    private HealthFault? FindAuditFailure() => audit?.Failure is { } failure ? new("The audit log cannot be written", failure) : null;
 
     /// <summary>A backup takes time, and a change of the leader may interrupt it, so only the second missed backup counts.</summary>
     private HealthFault? FindFailingBackups()

@@ -60,6 +60,32 @@ public sealed class HealthTests
         await cluster.PassesAsync(cluster.Nodes[0], "peer_addresses", Warning);
     }
 
+    // Source: bitnami/charts, issue 36480.
+    [Fact]
+    public async Task Files_DirectoryIsMovedAway_TakesTheNodeOutOfService()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
+        TestNode node = cluster.Nodes[0];
+        Directory.Move(node.DataPath, node.DataPath + ".away");
+        await cluster.FailsAsync(node, "files", OutOfService);
+
+        Directory.Move(node.DataPath + ".away", node.DataPath);
+        await cluster.PassesAsync(node, "files", OutOfService);
+    }
+
+    [Fact]
+    public async Task AuditLog_DirectoryIsMovedAway_Warns()
+    {
+        using TempDirectory directory = new();
+        string logs = Directory.CreateDirectory(directory.PathOf("logs")).FullName;
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1, "--audit-log", Path.Combine(logs, "audit.log"));
+        Directory.Move(logs, logs + ".away");
+        await cluster.FailsAsync(cluster.Nodes[0], "audit_log", Warning);
+
+        Directory.CreateDirectory(logs);
+        await cluster.PassesAsync(cluster.Nodes[0], "audit_log", Warning);
+    }
+
     [Fact]
     public async Task DiskIo_FollowersLogStalls_IsDegraded()
     {
