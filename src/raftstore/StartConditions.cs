@@ -73,6 +73,11 @@ internal static class StartConditions
             }
         }
 
+        if (Path.GetDirectoryName(settings.Audit?.Path) is { Length: > 0 } logs && !Directory.Exists(logs))
+        {
+            return $"the directory {logs} (--audit-log), which is missing";
+        }
+
         return null;
     }
 

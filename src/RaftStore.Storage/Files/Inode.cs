@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace RaftStore.Storage.Files;
 
 /// <summary>Identifies a file, a pipe or a device, whatever its name is. Only Linux tells this.</summary>
@@ -10,6 +8,9 @@ public readonly record struct Inode(ulong Device, ulong Number, int Type)
 {
     /// <summary>True for an ordinary file.</summary>
     public bool IsRegular => Type == 0x8000;
+
+    /// <summary>True for a directory.</summary>
+    public bool IsDirectory => Type == 0x4000;
 
     /// <summary>True for a pipe, with or without a name.</summary>
     public bool IsPipe => Type == 0x1000;
@@ -26,21 +27,14 @@ public readonly record struct Inode(ulong Device, ulong Number, int Type)
         return Find(descriptor, "", EmptyPath);
     }
 
-    /// <summary>The offsets are those of <c>struct statx</c>.</summary>
-    private static unsafe Inode? Find(int directory, string path, int flags)
+    private static Inode? Find(int directory, string path, int flags)
     {
-        const int ResultBytes = 256;
-        const uint InodeNumber = 0x100;
-        byte* result = stackalloc byte[ResultBytes];
-        if (!OperatingSystem.IsLinux() || Libc.StatX(directory, path, flags, Libc.FileType | InodeNumber, result) != 0)
+        const int TypeMask = 0xF000;
+        if (!OperatingSystem.IsLinux() || Libc.StatX(directory, path, flags, Libc.TypeInodeAndSize, out StatXResult result) != 0)
         {
             return null;
         }
 
-        ReadOnlySpan<byte> fields = new(result, ResultBytes);
-        return new Inode(
-            Device: MemoryMarshal.Read<ulong>(fields[136..]),
-            Number: MemoryMarshal.Read<ulong>(fields[32..]),
-            Type: MemoryMarshal.Read<ushort>(fields[28..]) & 0xF000);
+        return new Inode(result.Device, result.Inode, result.Mode & TypeMask);
     }
 }

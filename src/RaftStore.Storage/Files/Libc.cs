@@ -20,14 +20,8 @@ internal static partial class Libc
     /// <summary>AT_FDCWD: relative paths start at the current directory.</summary>
     internal const int CurrentDirectory = -100;
 
-    /// <summary>STATX_TYPE.</summary>
-    internal const uint FileType = 1;
-
-    /// <summary>STATX_INO and STATX_SIZE. Asking for a file's times would make newer kernels store them more precisely at its next write.</summary>
-    internal const uint InodeAndSize = 0x300;
-
-    /// <summary>The size of <c>struct statx</c>.</summary>
-    internal const int StatXBytes = 256;
+    /// <summary>STATX_TYPE, STATX_INO and STATX_SIZE. Asking for a file's times would make newer kernels store them more precisely at its next write.</summary>
+    internal const uint TypeInodeAndSize = 0x301;
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int Open(string path, int flags, uint mode);
@@ -70,7 +64,7 @@ internal static partial class Libc
 
     /// <summary>Unlike <c>stat</c>, <c>statx</c> returns a structure with the same layout on every architecture.</summary>
     [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    internal static unsafe partial int StatX(int directory, string path, int flags, uint mask, byte* result);
+    internal static partial int StatX(int directory, string path, int flags, uint mask, out StatXResult result);
 
     [LibraryImport("libc", EntryPoint = "realpath", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial string? RealPath(string path, nint buffer);
@@ -85,4 +79,22 @@ internal static partial class Libc
 
     /// <summary>True if this thread's last call was interrupted by a signal (EINTR), and must be retried.</summary>
     internal static bool WasInterrupted() => Marshal.GetLastPInvokeError() == Errno.Interrupted;
+}
+
+/// <summary>The fields of <c>struct statx</c> that we use; see statx(2).</summary>
+[StructLayout(LayoutKind.Explicit, Size = 256)]
+internal struct StatXResult
+{
+    [FieldOffset(28)]
+    public ushort Mode;
+
+    [FieldOffset(32)]
+    public ulong Inode;
+
+    [FieldOffset(40)]
+    public long SizeBytes;
+
+    /// <summary>The major and the minor number of the volume.</summary>
+    [FieldOffset(136)]
+    public ulong Device;
 }

@@ -42,19 +42,14 @@ public sealed class PosixFileSystem : IFileSystem
     public bool DirectoryExists(string path) => Exists(path) && Directory.Exists(path);
 
     /// <inheritdoc/>
-    public unsafe FileStatus? Stat(string path)
+    public FileStatus? Stat(string path)
     {
-        const int InodeOffset = 32;
-        const int SizeOffset = 40;
-        const int DeviceOffset = 136; // The major and the minor number.
-        byte* result = stackalloc byte[Libc.StatXBytes];
-        if (Libc.StatX(Libc.CurrentDirectory, path, flags: 0, Libc.InodeAndSize, result) != 0)
+        if (Libc.StatX(Libc.CurrentDirectory, path, flags: 0, Libc.TypeInodeAndSize, out StatXResult result) != 0)
         {
             return Marshal.GetLastPInvokeError() is Errno.NoEntry or Errno.NotDirectory ? null : throw Libc.Failure("statx", path);
         }
 
-        FileId id = new(*(ulong*)(result + DeviceOffset), *(ulong*)(result + InodeOffset));
-        return new FileStatus(id, *(long*)(result + SizeOffset));
+        return new FileStatus(new FileId(result.Device, result.Inode), result.SizeBytes);
     }
 
     /// <inheritdoc/>
@@ -166,16 +161,7 @@ public sealed class PosixFileSystem : IFileSystem
     }
 
     /// <inheritdoc cref="FileSystems.IsSpecialFile"/>
-    internal static unsafe bool IsSpecialFile(string path)
-    {
-        const int ModeOffset = 28;
-        const int TypeMask = 0xF000;
-        const int Regular = 0x8000;
-        const int Directory = 0x4000;
-        byte* result = stackalloc byte[Libc.StatXBytes];
-        return Libc.StatX(Libc.CurrentDirectory, path, flags: 0, Libc.FileType, result) == 0
-            && (*(ushort*)(result + ModeOffset) & TypeMask) is not (Regular or Directory);
-    }
+    internal static bool IsSpecialFile(string path) => Inode.At(path) is { IsRegular: false, IsDirectory: false };
 
     /// <inheritdoc cref="FileSystems.FollowLinks"/>
     internal static string FollowLinks(string path)
