@@ -165,9 +165,9 @@ public sealed class MemoryCaseTests : IDisposable
     {
         const int Keys = 100_000;
 
-        // The first transaction visits four million keys, which the default limit refuses.
+        // The first transaction pays for four million keys and as many changes since the revision that it reads, which the default limit refuses.
         TestNode leader = await StartAsync(3);
-        await leader.Http.SendJsonAsync(HttpMethod.Patch, "/v1/cluster/settings", """{"requestCostMax":5000000}""");
+        await leader.Http.SendJsonAsync(HttpMethod.Patch, "/v1/cluster/settings", """{"requestCostMax":9000000}""");
         TestNode follower = await _cluster.FollowerAsync();
         EtcdCaller etcd = Connect(follower);
         long before = await etcd.PutAsync("a", "v");
