@@ -1,3 +1,4 @@
+using System.Buffers;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
@@ -19,6 +20,13 @@ internal sealed class EtcdWatcher : IWatchListener
 
     /// <summary>The approximate size of an event in a message, without its keys and values, in bytes.</summary>
     private const int EventOverheadBytes = 32;
+
+    /// <summary>A longer change gets a buffer of its own, so that no thread keeps a large one.</summary>
+    private const int MaxScratchBytes = 16 << 10;
+
+    /// <summary>Shared by a thread's short changes. A new buffer for each made 2 kB of garbage for an event of 24 bytes.</summary>
+    [ThreadStatic]
+    private static ArrayBufferWriter<byte>? _scratch;
 
     private readonly WorkQueue<EtcdWatcher> _woken;
     private readonly long _createdRevision;
@@ -147,8 +155,18 @@ internal sealed class EtcdWatcher : IWatchListener
     }
 
     /// <summary>Encodes a change once, and caches the bytes for all other watches.</summary>
-    private static byte[] Encode(WatchedChange change) => change.Encoded
-        ??= EtcdMarshaller<WatchResponse>.Encode(new WatchResponse { Events = [ToEvent(change)] }, new((int)change.Bytes + (4 * EventOverheadBytes)));
+    private static byte[] Encode(WatchedChange change) =>
+        change.Encoded ??= EtcdMarshaller<WatchResponse>.Encode(new WatchResponse { Events = [ToEvent(change)] }, ScratchFor(change));
+
+    private static ArrayBufferWriter<byte> ScratchFor(WatchedChange change)
+    {
+        if (change.Bytes > MaxScratchBytes)
+        {
+            return new ArrayBufferWriter<byte>((int)change.Bytes + (4 * EventOverheadBytes));
+        }
+
+        return _scratch ??= new ArrayBufferWriter<byte>();
+    }
 
     private WatchResponse ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment) => new()
     {
