@@ -40,6 +40,9 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The name of the file that <see cref="MarkAsOlderCopy"/> creates.</summary>
     public const string OlderCopyName = "older-copy";
 
+    /// <summary>The name of the file that every node's directory has, once the node belongs to a cluster.</summary>
+    public const string IdentityName = IdentityFile.Name;
+
     private const string LockName = "LOCK";
     private const string InstanceName = "instance";
     private const string ErasingName = "erasing";

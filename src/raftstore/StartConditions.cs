@@ -18,7 +18,7 @@ internal static class StartConditions
     /// <summary>Without its volume, a node would take the empty mount point for a new directory, and might bootstrap a second cluster there.</summary>
     private static string? FindMissingVolume(string dataPath, string fstab)
     {
-        if (File.Exists(Path.Combine(dataPath, IdentityFile.Name)))
+        if (File.Exists(Path.Combine(dataPath, DataDirectory.IdentityName)))
         {
             return null;
         }
