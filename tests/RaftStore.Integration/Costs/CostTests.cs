@@ -16,6 +16,7 @@ public sealed class CostTests(ITestOutputHelper output)
     [
         "Txn Keys=16384 Compares=128 Puts=1 RangeKeys=16384",
         "Txn Keys=4096 Prefixes=2 LeasedKeys=4096 Puts=512 WithLease=1",
+        "Delete Keys=128 RangeKeys=16384 Watches=4096 DistinctWatches=1",
     ];
 
     [Theory]

@@ -25,11 +25,19 @@ internal sealed record Usage(long Cost, string? Refusal, long RequestBytes, long
     /// <summary>A request may take this many times as much as its size explains.</summary>
     public const int MaxFactor = 10;
 
-    /// <summary>The size of the smallest request, in keys. It covers the measurement's own requests, and a garbage collection.</summary>
-    private const int BaseKeys = 2000;
+    /// <summary>The size of the smallest request, in keys. It covers the measurement's own requests, a garbage collection, and a put's waits for a core, which
+    /// alone came to 19 ms, or 1,700 keys.</summary>
+    private const int BaseKeys = 4000;
 
-    /// <summary>This many bytes of a request or a response count as one key. The shortest operation has about as many.</summary>
-    private const int BytesPerKey = 16;
+    /// <summary>This many bytes of a response count as one key. The shortest result has about as many.</summary>
+    private const int ResponseBytesPerKey = 16;
+
+    /// <summary>An operation is also parsed, checked, logged and decoded again. That took as long as deleting up to 13 keys for each 16 bytes.</summary>
+    private const int RequestBytesPerKey = 8;
+
+    /// <summary>A put may wait for this many of a write's events, at the price of one delete each. It is <c>WatchHub.MaxMatches</c>, beyond which overlapping
+    /// watches read from history. Then a put has waited for up to 140 ms, however many events followed.</summary>
+    private const int MaxBlockingEvents = 250_000;
 
     /// <summary>Each new watch is a request of its own, which waits for a quorum's confirmation. That took 0.3 ms of CPU, for 512 and for 4,096
     /// watches.</summary>
@@ -44,9 +52,10 @@ internal sealed record Usage(long Cost, string? Refusal, long RequestBytes, long
     /// <param name="keyMs">The CPU time to delete one key of a range, on the same nodes.</param>
     public double Score(Resource resource, Scenario scenario, double keyMs)
     {
-        // Responses, lists and watches take turns with other requests, so they are no excuse for making a put wait.
-        long exclusive = BaseKeys + Cost + (RequestBytes / BytesPerKey);
-        long size = exclusive + (ResponseBytes / BytesPerKey) + UnlimitedKeys(scenario);
+        // Responses, lists and watches take turns with other requests, so only a write's first events are an excuse for making a put wait.
+        long own = BaseKeys + Cost + (RequestBytes / RequestBytesPerKey);
+        long exclusive = own + (Math.Min(EventsOf(scenario), MaxBlockingEvents) / MaxFactor);
+        long size = own + (ResponseBytes / ResponseBytesPerKey) + UnlimitedKeys(scenario);
         return resource switch
         {
             Resource.Cpu => CpuMs / keyMs / size / MaxFactor,
@@ -66,6 +75,9 @@ internal sealed record Usage(long Cost, string? Refusal, long RequestBytes, long
         Call.List => scenario.History * scenario.RangeKeys / scenario.Keys,
         Call.Watch => (scenario[Factor.Watches] * KeysPerNewWatch)
             + (scenario.Has(Factor.InThePast) ? scenario[Factor.Watches] * scenario.History / scenario.Prefixes : 0),
-        _ => scenario.Has(Factor.WatchElsewhere) ? 0 : scenario[Factor.Watches] * scenario.Changes / scenario.Prefixes,
+        _ => EventsOf(scenario),
     };
+
+    private static long EventsOf(Scenario scenario) =>
+        scenario.Has(Factor.WatchElsewhere) ? 0 : scenario[Factor.Watches] * scenario.Changes / scenario.Prefixes;
 }
