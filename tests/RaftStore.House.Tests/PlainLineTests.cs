@@ -13,7 +13,7 @@ public sealed class PlainLineTests
     public void TupleAssignments_InTheProduct_DoNotGrow() => AssertAtMost(265, CSharpSource.CountTupleAssignments);
 
     [Fact]
-    public void ChainsOfConditionals_InTheProduct_DoNotGrow() => AssertAtMost(144, CSharpSource.CountConditionalChains);
+    public void ChainsOfConditionals_InTheProduct_DoNotGrow() => AssertAtMost(130, CSharpSource.CountConditionalChains);
 
     [Fact]
     public void HiddenIfs_InTheProduct_DoNotGrow() => AssertAtMost(98, CSharpSource.CountHiddenIfs);

@@ -22,10 +22,7 @@ internal sealed class LoopComponents
     private readonly PeerRpc _rpc;
 
     public LoopComponents(
-        LoopContext context,
-        NodeInitialState start,
-        (SnapshotWorker Snapshots, LogFetchWorker LogFetch) workers,
-        SnapshotFile? latest,
+        LoopContext context, NodeInitialState start, (SnapshotWorker Snapshots, LogFetchWorker LogFetch) workers, SnapshotFile? latest,
         WaiterPool<WriteWaiter> writePool)
     {
         _context = context;

@@ -135,7 +135,8 @@ internal sealed class ServerMetrics(
     {
         Add("raftstore_build_info", "Always 1. Its label is the `version`.", "version", () => [(ServerVersion.Text, 1)]);
         Observe("raftstore_health_check_failing", "1 while a health `check` fails. Its `impact` is out-of-service, degraded or warning.",
-            () => health.Checks.Select(check => new Measurement<double>(Flag(check.Find() is not null), new("check", check.Name), new("impact", check.Impact))));
+            () => health.Checks.Select(
+                check => new Measurement<double>(Flag(check.Find() is not null), new("check", check.Name), new("impact", check.Impact))));
         Add("raftstore_memory_used_bytes", "Resident memory of the process.", () => Memory()?.ResidentBytes);
         Add("raftstore_memory_limit_bytes", "The memory budget, --max-memory.", () => Memory()?.LimitBytes);
         Add("raftstore_memory_part_bytes", "Estimated memory by `part`, as memory.parts in /v1/status.", "part",

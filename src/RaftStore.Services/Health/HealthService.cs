@@ -10,7 +10,8 @@ using NodeStatus = RaftStore.Node.NodeStatus;
 
 namespace RaftStore.Services.Health;
 
-/// <summary>The one definition of a node's health (ADR 55). The probes, systemd, <c>kvctl</c>, the dashboard and the metrics all read it. Thread-safe.</summary>
+/// <summary>The one definition of a node's health (ADR 55). The probes, systemd, <c>kvctl</c>, the dashboard and the metrics all read it.
+/// Thread-safe.</summary>
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class HealthService(NodeService node, ServerSettings settings, AuditLog? audit = null, BackupScheduler? backups = null)

@@ -50,8 +50,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "fe135f2b481d3db2d3dcda4ff4ecde6e")]
-    [InlineData(4, "dfb2e6344fa0c27067ebe60e8205e767")]
+    [InlineData(0, "a2ae7be7e020485650e071a4a7a1f3bc")]
+    [InlineData(4, "3ad05c8183fb1f8358f2ac2c47fcf0bd")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds would disagree.

@@ -471,7 +471,8 @@ public sealed class BrowserTests
         Directory.Move(target, target + ".away");
         await File.WriteAllTextAsync(target, "");
         await cluster.PutAsync(follower, "a", "2");
-        await Expect(browser.Card("Alarms")).ToContainTextAsync(new Regex($"backups on [^.]*{follower.Name}[^.]*[.] Backups fail: cannot .*{Regex.Escape(target)}"));
+        await Expect(browser.Card("Alarms")).ToContainTextAsync(
+            new Regex($"backups on [^.]*{follower.Name}[^.]*[.] Backups fail: cannot .*{Regex.Escape(target)}"));
         await browser.CheckLooksAsync("backups");
 
         File.Delete(target);

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using System.Text;
-using RaftStore.Cluster.Tests.Harness;
 using static RaftStore.Contracts.HealthImpacts;
 
 namespace RaftStore.Cluster.Tests;

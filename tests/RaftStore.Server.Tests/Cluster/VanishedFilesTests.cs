@@ -50,7 +50,7 @@ public sealed class VanishedFilesTests
 
         string[] save = ["snapshot", "save", Path.Combine(cluster.Directory, "rescue.snap"), "--consistency", "stale", "--endpoints", leader.ClientAddress];
         Dictionary<string, string> environment = new() { ["KVCTL_TIMEOUT"] = "40s", ["KVCTL_PASSWORD"] = "secret" };
-        using IRunningProgram kvctl = new InProcessRun(run => CommandRunner.RunAsync(
+        using InProcessRun kvctl = new(run => CommandRunner.RunAsync(
             [.. save, "--cacert", cluster.Certificates!.CaFile, "--user", "root"],
             new CommandIo { Input = Stream.Null, Output = run.Stream, Error = run.Writer, Environment = environment.GetValueOrDefault },
             run.Stopping));

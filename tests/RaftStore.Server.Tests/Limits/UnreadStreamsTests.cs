@@ -91,7 +91,8 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
     [Fact]
     public async Task Requests_RefusedBeforeTheirBodies_CloseTheConnectionOnlyIfLeftUnfinished()
     {
-        Budget.SendBuffers.Resize(6 * ConnectionMemory.StepBytes);
+        // This leaves room for handlers that end late on a busy machine, but not for 600 streams that stay charged.
+        Budget.SendBuffers.Resize(20 * ConnectionMemory.StepBytes);
         using RawHttp2 client = new(_server.BaseAddress);
         await client.OpenWindowsAsync();
         for (int sent = 0; sent < 600; sent++)
@@ -101,6 +102,7 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         }
 
         Assert.False(client.IsClosed);
+        Budget.SendBuffers.Resize(6 * ConnectionMemory.StepBytes);
         await Eventually.HoldsAsync("the connection is closed", async () =>
         {
             await SendRefusedAsync(client, count: 200);

@@ -33,7 +33,7 @@ internal sealed class PeerNodeHarness : IDisposable
         PeerIdentity self = new(Cluster, id, me.Name, $"http://{me.Name}", me.PeerAddress) { Incarnation = Incarnation };
         NodeIdentity identity = new(Cluster, id, me.Name, BootstrapPhase.Formed, members);
         BootstrapClient formation = new(self, members, identity, _ => Assert.Fail("a formed node wrote its identity"), member => [member.PeerAddress],
-            BootstrapEnvironment.OfSystem(new PeerNetwork(limits, sockets, NullLogger.Instance), TimeProvider.System, joinToken: null, e => throw e));
+            BootstrapEnvironment.OfSystem(new PeerNetwork(limits, sockets, NullLogger.Instance), TimeProvider.System, joinTokenFile: null, e => throw e));
         _reception = new PeerAcceptor(self,
             (_, _) => new() { Name = me.Name, Stage = NodeStage.Formed, Incarnation = Incarnation, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
             limits, sockets, NullLogger.Instance);

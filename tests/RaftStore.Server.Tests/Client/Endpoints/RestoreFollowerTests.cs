@@ -124,7 +124,10 @@ public sealed class RestoreFollowerTests
         using IRunningProgram recovery = cluster.Launcher.Start(["recover", "--data", recovered.DataPath]);
         Assert.Equal(0, await recovery.ExitCodeAsync());
         recovered.Start();
-        await cluster.HoldsAsync("the recovered node is ready", recovered.Http.IsReadyAsync);
+
+        // It is not ready, because the survivor is in another cluster now. But it serves.
+        await cluster.HoldsAsync("the recovered node serves", async () =>
+            await recovered.Http.SendJsonAsync(HttpMethod.Get, "/readyz?exclude=cluster_id", null) is (200, _));
 
         await using RaftStoreClient started = new(connection);
         Assert.Equal(["before", "before"], (await Task.WhenAll(running.GetStringAsync("k"), started.GetStringAsync("k"))).Select(value => value!));

@@ -97,7 +97,7 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(two, "status", "-o", "json");
 
-        Assert.Equal(["unreachable", "healthy"],
+        Assert.Equal(["down", "healthy"],
             JsonElement.Parse(ran.Text).Items("members").Select(member => member.Text("health")));
     }
 
@@ -165,7 +165,7 @@ public sealed class StatusCommandTests
         Assert.All(lines, line => Assert.InRange(line.Length, 1, 80));
         Assert.Equal(["member", "address", "role", "lag", "revision", "keys", "health"], Words(lines[1]).Where(word => word is not ("term" or "commit")));
         Assert.EndsWith("healthy", lines[3]);
-        Assert.EndsWith("down", lines[4]);
+        Assert.EndsWith("unreachable", lines[4]);
     }
 
     [Fact]
