@@ -38,7 +38,8 @@
 #   Pods          nodes in network namespaces: DNS names, IPv4 and IPv6,
 #                 certificates, nginx and HAProxy; needs root
 #   Monitoring    Prometheus scrapes a cluster, and runs our alerts and queries;
-#                 traces arrive over OTLP
+#                 traces arrive over OTLP; HEALTHY_SECONDS=N (60) of healthy
+#                 load must raise no check
 #   Upgrade       a rolling upgrade to a next version that only this suite
 #                 builds, and the way back
 #   Vault         Vault moves its storage from Consul, and fails over

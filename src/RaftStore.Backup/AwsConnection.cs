@@ -19,8 +19,8 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
     public string? Variable(string name) => environment(name) is { Length: > 0 } value ? value : null;
 
     /// <summary>Reads <c>AWS_CA_BUNDLE</c>, which AWSSDK.Core 4.0 ignores. Null if the system's CAs apply.</summary>
-    /// <exception cref="BackupException">The file cannot be used. The error is <paramref name="error"/>.</exception>
-    public X509Certificate2Collection? LoadAuthorities(BackupError error)
+    /// <exception cref="BackupException">The file cannot be used.</exception>
+    private X509Certificate2Collection? LoadAuthorities()
     {
         if (Variable("AWS_CA_BUNDLE") is not { } path)
         {
@@ -35,7 +35,8 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new BackupException(error, $"AWS_CA_BUNDLE={path} must name a PEM file of CA certificates. {failure.Message.TrimEnd('.')}", failure);
+            throw new BackupException(
+                BackupError.Unavailable, $"AWS_CA_BUNDLE={path} must name a PEM file of CA certificates. {failure.Message.TrimEnd('.')}", failure);
         }
     }
 
@@ -46,7 +47,7 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
     {
         string region = Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION") ?? "us-east-1";
         config.MaxErrorRetry = 2;
-        config.HttpClientFactory = new S3HttpClientFactory(LoadAuthorities(BackupError.Unavailable));
+        config.HttpClientFactory = new S3HttpClientFactory(LoadAuthorities());
         if ((url ?? Variable("AWS_ENDPOINT_URL")) is { } server)
         {
             (config.ServiceURL, config.AuthenticationRegion) = (server, region);

@@ -39,13 +39,11 @@ public sealed class S3Target : BackupTarget
     /// <param name="versionAt">Read the last version of each object that was written up to this UTC time, even if a delete marker hides it. Null to read the
     /// current objects.</param>
     /// <param name="environment">Looks up variables; null for the process's. The AWS SDK always reads an access key from the process's variables.</param>
-    /// <exception cref="BackupException"><c>AWS_CA_BUNDLE</c> is not valid.</exception>
     public S3Target(string bucket, string prefix, Uri? endpoint, CancellationToken cancellation, DateTime? versionAt = null,
         Func<string, string?>? environment = null)
     {
         (_bucket, _prefix, _endpoint, _versionAt) = (bucket, prefix, endpoint, versionAt);
         _aws = new AwsConnection(environment ?? Environment.GetEnvironmentVariable, cancellation);
-        _ = _aws.LoadAuthorities(BackupError.InvalidArgument);
     }
 
     /// <summary>The S3 client is created on first use, because its search for credentials may block or fail.</summary>

@@ -31,7 +31,7 @@ public enum SpareWait
     /// <summary>The cluster has all the voters that it wants, and none that the spare could replace is dead.</summary>
     Vacancy = 1,
 
-    /// <summary>A voter is dead, but with the spare in its place, the cluster would no longer survive the loss of some zone.</summary>
+    /// <summary>There is a place, but with the spare in it, the cluster would not survive the loss of some zone.</summary>
     Zone = 2,
 }
 

@@ -72,13 +72,14 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Locks the directory, creating it if necessary, and reads its identity.</summary>
+    /// <param name="requiresLog">False to accept a directory that has lost its log. No node may run on it, but it can be recovered.</param>
     /// <exception cref="DataDirectoryException">The directory is locked by another process, written by a newer version, damaged, or holds something other than
     /// a node's data. Nothing in the directory was created or changed.</exception>
-    public static DataDirectory Open(IFileSystem files, string path)
+    public static DataDirectory Open(IFileSystem files, string path, bool requiresLog = true)
     {
         try
         {
-            return OpenOrCreate(files, path);
+            return OpenOrCreate(files, path, requiresLog);
         }
         catch (StorageIoException failure) when (Array.IndexOf(BadPathErrnos, failure.Errno) >= 0)
         {
@@ -119,7 +120,10 @@ public sealed class DataDirectory : IDisposable
         if (_guard is null)
         {
             _guard = new GuardedFileSystem(
-                _files, Path, DurableFiles.Combine(Path, LockName), _lock, DurableFiles.Combine(Path, OlderCopyName), [WalPath, SnapshotPath]);
+                _files, Path, DurableFiles.Combine(Path, LockName), _lock, DurableFiles.Combine(Path, OlderCopyName), [WalPath, SnapshotPath])
+            {
+                IsReplacedByCopy = IsOwnIdentityAtPath,
+            };
 
             // The guard keeps the files that were opened through it.
             _guard.Open(DurableFiles.Combine(Path, IdentityFile.Name), FileOpenMode.Read).Dispose();
@@ -151,7 +155,7 @@ public sealed class DataDirectory : IDisposable
     {
         DirectoryReplacement.Commit(_files, Path, LockName);
         DirectoryReplacement.Finish(_files, Path, [WalName, SnapshotsName]);
-        Identity = ReadIdentity(_files, Path);
+        Identity = ReadIdentityFile(_files, Path);
     }
 
     /// <summary>Deletes the identity, the log and the snapshots. The caller must first close the log and the snapshots. The deletion is atomic even across a
@@ -228,14 +232,14 @@ public sealed class DataDirectory : IDisposable
         return null;
     }
 
-    private static DataDirectory OpenOrCreate(IFileSystem files, string path)
+    private static DataDirectory OpenOrCreate(IFileSystem files, string path, bool requiresLog)
     {
         if (files.DirectoryExists(path))
         {
             // Validate the directory before locking it: locking creates a file, and a rejected directory must stay unchanged.
             if (!DirectoryReplacement.IsPending(files, path) && !IsErasing(files, path))
             {
-                _ = ReadIdentity(files, path);
+                _ = ReadIdentity(files, path, requiresLog);
             }
         }
         else
@@ -260,7 +264,7 @@ public sealed class DataDirectory : IDisposable
                 FinishErasing(files, path);
             }
 
-            DataDirectory directory = new(files, path, held, ReadIdentity(files, path));
+            DataDirectory directory = new(files, path, held, ReadIdentity(files, path, requiresLog));
             if (directory.Identity is { State: BootstrapPhase.Forming, Instance: not 0 } joined)
             {
                 // The cluster has added this node, but the node crashed between the two steps of WriteIdentity.
@@ -297,6 +301,18 @@ public sealed class DataDirectory : IDisposable
         files.SyncDirectory(path);
     }
 
+    private bool IsOwnIdentityAtPath()
+    {
+        try
+        {
+            return ReadIdentityFile(_files, Path) is { } found && found.Cluster == Identity?.Cluster && found.Node == Identity.Node;
+        }
+        catch (DataDirectoryException)
+        {
+            return false;
+        }
+    }
+
     private void BeginLog(ClusterId cluster)
     {
         _files.CreateDirectory(WalPath);
@@ -305,21 +321,27 @@ public sealed class DataDirectory : IDisposable
         WalDirectory.Begin(_files, WalPath, cluster);
     }
 
-    private static NodeIdentity? ReadIdentity(IFileSystem files, string path)
+    private static NodeIdentity? ReadIdentityFile(IFileSystem files, string path)
     {
         string identityPath = DurableFiles.Combine(path, IdentityFile.Name);
         if (!files.FileExists(identityPath))
         {
-            CheckEmpty(files, path);
             return null;
         }
 
-        NodeIdentity identity = IdentityFile.Decode(identityPath, DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes));
-        string walPath = DurableFiles.Combine(path, WalName);
-        if (identity.State == BootstrapPhase.Formed && !(files.DirectoryExists(walPath) && WalDirectory.IsInitialized(files, walPath)))
+        return IdentityFile.Decode(identityPath, DurableFiles.ReadAll(files, identityPath, IdentityFile.MaxLengthBytes));
+    }
+
+    private static NodeIdentity? ReadIdentity(IFileSystem files, string path, bool requiresLog)
+    {
+        NodeIdentity? identity = ReadIdentityFile(files, path);
+        if (identity is null)
         {
-            throw new DataDirectoryException(walPath, -1,
-                $"the log of node {identity.Name} is missing. Move it back, or replace the node; if it was the only one, restore a backup");
+            CheckEmpty(files, path);
+        }
+        else if (requiresLog && identity.State == BootstrapPhase.Formed)
+        {
+            WalDirectory.CheckInitialized(files, DurableFiles.Combine(path, WalName));
         }
 
         return identity;

@@ -1,7 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
+using RaftStore.Backup;
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Tls;
 using RaftStore.Storage;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
 
@@ -11,41 +14,63 @@ internal static class StartConditions
 {
     /// <summary>Describes the first thing that is still missing.</summary>
     /// <param name="fstab">The table of the file systems that should be mounted, as in fstab(5).</param>
-    /// <returns>A clause such as "the file /a (--tls-cert), which is missing or empty"; null if the node can start.</returns>
+    /// <returns>A clause such as "the address 10.0.0.1 (--listen), which this machine does not have"; null if the node can start.</returns>
     public static string? FindMissing(ServerSettings settings, string fstab = "/etc/fstab") =>
         FindMissingVolume(settings.DataPath, fstab) ?? FindMissingFile(settings) ?? FindMissingAddress(settings);
 
     /// <summary>Without its volume, a node would take the empty mount point for a new directory, and might bootstrap a second cluster there.</summary>
     private static string? FindMissingVolume(string dataPath, string fstab)
     {
-        if (File.Exists(Path.Combine(dataPath, DataDirectory.IdentityName)))
+        if (!OperatingSystem.IsLinux() || File.Exists(Path.Combine(dataPath, DataDirectory.IdentityName)))
         {
             return null;
         }
 
-        HashSet<string> unmounted = [.. MountPointsIn(fstab).Except(MountPointsIn("/proc/self/mounts"))];
         for (DirectoryInfo? directory = new(dataPath); directory?.Parent is not null; directory = directory.Parent)
         {
-            if (directory.LinkTarget is not null && directory.ResolveLinkTarget(returnFinalTarget: true) is { } target && !Path.Exists(target.FullName))
+            if (directory.LinkTarget is not null && !Directory.Exists(directory.FullName) && Resolve(directory.FullName) is var target && !Path.Exists(target))
             {
-                return $"{target.FullName} (--data), which the link {directory.FullName} points to";
+                return $"{target} (--data), which the link {directory.FullName} points to";
             }
+        }
 
-            if (directory.LinkTarget is null && unmounted.Contains(Path.TrimEndingDirectorySeparator(directory.FullName)))
+        string data = Resolve(dataPath) + '/';
+        foreach (Volume volume in VolumesIn(fstab))
+        {
+            if (data.StartsWith(Resolve(volume.MountPoint) + '/', StringComparison.Ordinal) && !volume.IsMounted)
             {
-                return $"the volume {directory.FullName} (--data), which is in {fstab} but not mounted";
+                return $"the volume {volume.MountPoint} (--data), which is in {fstab} but not mounted";
             }
         }
 
         return null;
     }
 
-    private static IEnumerable<string> MountPointsIn(string table)
+    /// <summary>Follows the symbolic links in a path, whose end need not exist.</summary>
+    /// <param name="linksLeft">Ends a cycle of links. Linux follows at most 40 too.</param>
+    private static string Resolve(string path, int linksLeft = 40)
+    {
+        DirectoryInfo directory = new(Path.TrimEndingDirectorySeparator(path));
+        if (directory.Parent is null)
+        {
+            return directory.FullName;
+        }
+
+        string parent = Resolve(directory.Parent.FullName, linksLeft);
+        if (directory.LinkTarget is { } target && linksLeft > 0)
+        {
+            return Resolve(Path.GetFullPath(target, parent), linksLeft - 1);
+        }
+
+        return Path.Combine(parent, directory.Name);
+    }
+
+    private static IEnumerable<Volume> VolumesIn(string fstab)
     {
         string[] lines;
         try
         {
-            lines = File.ReadAllLines(table);
+            lines = File.ReadAllLines(fstab);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -53,45 +78,33 @@ internal static class StartConditions
         }
 
         return lines.Select(line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries))
-            .Where(fields => fields.Length > 1 && !fields[0].StartsWith('#'))
-            .Select(fields => Path.TrimEndingDirectorySeparator(fields[1].Replace(@"\040", " ")));
+            .Where(fields => fields is [[not '#', ..], ['/', ..], ..])
+            .Select(Volume.Parse);
     }
 
+    /// <summary>An agent writes a certificate, its key and their owner one after the other. So files are missing until the node can use them.</summary>
     private static string? FindMissingFile(ServerSettings settings)
     {
-        (string Flag, string? Path)[] files =
-        [
-            ("tls-cert", settings.TlsCertificate), ("tls-key", settings.TlsKey), ("tls-client-ca", settings.TlsClientCa),
-            ("peer-tls-cert", settings.PeerTlsCertificate), ("peer-tls-key", settings.PeerTlsKey), ("peer-tls-ca", settings.PeerTlsCa),
-            ("backup-key-file", settings.BackupKeyFile),
-        ];
-        foreach ((string flag, string? path) in files)
+        foreach (TlsPaths paths in new[] { settings.Tls, settings.PeerTls }.OfType<TlsPaths>())
         {
-            if (path is not null && IsMissingOrEmpty(path))
+            if (TlsFiles.FindObstacle(paths) is { } obstacle)
             {
-                return $"the file {path} (--{flag}), which is missing or empty";
+                return $"a usable certificate in {obstacle.TrimEnd('.')}";
             }
         }
 
-        if (Path.GetDirectoryName(settings.Audit?.Path) is { Length: > 0 } logs && !Directory.Exists(logs))
-        {
-            return $"the directory {logs} (--audit-log), which is missing";
-        }
-
-        return null;
-    }
-
-    /// <summary>Any other error is left to the start, which reports it.</summary>
-    private static bool IsMissingOrEmpty(string path)
-    {
         try
         {
-            using FileStream file = File.OpenRead(path);
-            return file is { CanSeek: true, Length: 0 };
+            if (settings.BackupKeyFile is { } keys)
+            {
+                BackupKeys.Load(keys);
+            }
+
+            return null;
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (BackupException e)
         {
-            return e is FileNotFoundException or DirectoryNotFoundException;
+            return $"a usable --backup-key-file: {e.Message}";
         }
     }
 
@@ -127,5 +140,33 @@ internal static class StartConditions
         {
             return e.SocketErrorCode == SocketError.AddressNotAvailable;
         }
+    }
+
+    /// <summary>A line of fstab(5).</summary>
+    /// <param name="BoundDirectory">The source of a bind mount; null for any other.</param>
+    private sealed record Volume(string MountPoint, string? BoundDirectory)
+    {
+        /// <summary>The list of mounts would not do: systemd's <c>ReadWritePaths</c> mounts an empty mount point on itself.</summary>
+        public bool IsMounted
+        {
+            get
+            {
+                if (Inode.At(MountPoint)?.Id is not { } found)
+                {
+                    return false;
+                }
+
+                return BoundDirectory is null ? found.Device != Inode.At($"{MountPoint}/..")?.Id.Device : found == Inode.At(BoundDirectory)?.Id;
+            }
+        }
+
+        public static Volume Parse(string[] fields)
+        {
+            string[] options = fields.Length > 3 ? fields[3].Split(',') : [];
+            bool isBind = options.Contains("bind") || options.Contains("rbind");
+            return new Volume(Path.TrimEndingDirectorySeparator(Unescape(fields[1])), isBind ? Unescape(fields[0]) : null);
+        }
+
+        private static string Unescape(string field) => field.Replace(@"\040", " ");
     }
 }

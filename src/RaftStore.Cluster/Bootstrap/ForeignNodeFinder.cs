@@ -4,8 +4,8 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Looks for nodes of other clusters where this node expects its peers: at the addresses of voters that are not connected, in <c>--cluster</c>, and
-/// behind <c>--discover</c>. Raft cannot notice these, because each of the clusters may have a quorum of its own (ADR 55).</summary>
+/// <summary>Looks for nodes of other clusters where this node expects its peers: at the addresses of voters that are not connected, in <c>--cluster</c> and
+/// <c>--join</c>, and behind <c>--discover</c>. Raft cannot notice these, because each of the clusters may have a quorum of its own (ADR 55).</summary>
 /// <param name="members">Returns the members as of the last applied entry.</param>
 /// <param name="isConnected">Tells whether a member has a connection to this node.</param>
 internal sealed class ForeignNodeFinder(
@@ -27,7 +27,7 @@ internal sealed class ForeignNodeFinder(
     /// ready.</remarks>
     public ForeignNodes Found => _found ?? (members().IsSoleVoter(self.Id) && ExpectsPeers ? ForeignNodes.Unknown : ForeignNodes.None);
 
-    private bool ExpectsPeers => settings.InitialMembers.Length > 1 || settings.Discover is not null;
+    private bool ExpectsPeers => settings.InitialMembers.Length > 1 || settings.Discover is not null || !settings.Join.IsEmpty;
 
     /// <summary>Probes in rounds, until the node stops.</summary>
     public async Task RunAsync(CancellationToken stopping)
@@ -49,30 +49,42 @@ internal sealed class ForeignNodeFinder(
     private async Task<ForeignNodes> FindAsync()
     {
         string[] discovered = await ResolveAsync();
-        string[] configured = [.. settings.InitialMembers.Where(listed => listed.Name != self.Name).Select(listed => listed.PeerAddress), .. discovered];
+        IEnumerable<string> listed = settings.InitialMembers.Where(member => member.Name != self.Name).Select(member => member.PeerAddress);
+        string[] configured = [.. listed, .. settings.Join, .. discovered];
         _confirmed.IntersectWith(configured);
 
         ImmutableArray<Member> voters = members().Voters;
         string[] missing = [.. voters.Where(voter => voter.Id != self.Id && !isConnected(voter.Id)).Select(voter => voter.PeerAddress)];
         IEnumerable<string> addresses = configured.Except(_confirmed).Union(missing);
-        ProbeResult[] probes = await Task.WhenAll(addresses.Select(address => environment.ProbeAsync(self, address, TimeoutMs, limitMs: TimeoutMs)));
+        ProbedNode?[] responses = await Task.WhenAll(addresses.Select(AskAsync));
 
-        List<ForeignNode> foreign = [];
-        foreach (ProbeResult probe in probes)
+        List<ProbedNode> foreign = [];
+        foreach (ProbedNode node in responses.OfType<ProbedNode>())
         {
-            if (probe.Node?.Cluster == self.Cluster)
+            if (node.Cluster == self.Cluster)
             {
-                _confirmed.Add(probe.Address);
+                _confirmed.Add(node.Address);
             }
-            else if (probe.Node is { } other && other.Cluster != ClusterId.None)
+            else if (node.Cluster != ClusterId.None)
             {
-                foreign.Add(new ForeignNode(probe.Address, other.Name, other.Cluster));
+                foreign.Add(node);
             }
         }
 
-        ImmutableArray<ForeignNode> nodes = [.. foreign.DistinctBy(other => (other.Cluster, other.Name))];
+        ImmutableArray<ProbedNode> nodes = [.. foreign.DistinctBy(other => (other.Cluster, other.Name))];
         int displacedVoters = missing.Count(address => foreign.Exists(other => other.Address == address));
         return new ForeignNodes(nodes, IsOutnumbering: nodes.Length >= voters.Length - displacedVoters);
+    }
+
+    private async Task<ProbedNode?> AskAsync(string address)
+    {
+        if (settings.Join.Contains(address))
+        {
+            return await environment.Network.IdentifyAsync(address, TimeoutMs);
+        }
+
+        ProbeResult probe = await environment.ProbeAsync(self, address, TimeoutMs, limitMs: TimeoutMs);
+        return probe.Node is { } node ? new ProbedNode(address, node.Name, node.Cluster) : null;
     }
 
     private async Task<string[]> ResolveAsync()
@@ -98,18 +110,18 @@ internal sealed class ForeignNodeFinder(
 /// <summary>The nodes of other clusters at the addresses of this node's peers.</summary>
 /// <param name="IsOutnumbering">True if they are at least as many as this cluster's remaining voters. One stray node must not take a majority out of
 /// service.</param>
-internal sealed record ForeignNodes(ImmutableArray<ForeignNode> Nodes, bool IsOutnumbering)
+internal sealed record ForeignNodes(ImmutableArray<ProbedNode> Nodes, bool IsOutnumbering)
 {
     /// <summary>No other cluster was found.</summary>
     public static ForeignNodes None { get; } = new([], IsOutnumbering: false);
 
     /// <summary>The addresses have not been probed yet.</summary>
-    public static ForeignNodes Unknown { get; } = new([], IsOutnumbering: true) { IsKnown = false };
+    public static ForeignNodes Unknown { get; } = new([], IsOutnumbering: false) { IsKnown = false };
 
     /// <summary>False only for <see cref="Unknown"/>.</summary>
     public bool IsKnown { get; private init; } = true;
 }
 
-/// <summary>A node of another cluster.</summary>
-/// <param name="Address">The probed address, as host:port.</param>
-internal sealed record ForeignNode(string Address, string Name, ClusterId Cluster);
+/// <summary>The node that responded at an address.</summary>
+/// <param name="Address">A peer address as host:port, or a client URL.</param>
+internal sealed record ProbedNode(string Address, string Name, ClusterId Cluster);

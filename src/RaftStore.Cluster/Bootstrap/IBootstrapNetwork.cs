@@ -15,6 +15,10 @@ internal interface IBootstrapNetwork
     /// <summary>Asks the node at an address for its identity. The timeout applies separately to connecting and to waiting for the response.</summary>
     Task<PeerProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs);
 
+    /// <summary>Asks the node at a client URL for its name and its cluster. This needs no permission.</summary>
+    /// <returns>Null if no member of any cluster responds in time.</returns>
+    Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs);
+
     /// <summary>Connects to the peer port of an initial member.</summary>
     /// <exception cref="SocketException">The address is unreachable.</exception>
     /// <exception cref="HandshakeException">The certificate is not trusted, or belongs to another node.</exception>

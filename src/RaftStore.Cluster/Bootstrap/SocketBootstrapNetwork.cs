@@ -1,5 +1,7 @@
+using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
+using System.Net.Sockets;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Transport;
 using RaftStore.Contracts.Tls;
@@ -32,6 +34,28 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
         OnOwnThreadAsync(() => PeerProbeResult.Ask(asker, address, timeoutMs, sockets));
 
     /// <inheritdoc/>
+    public async Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs)
+    {
+        try
+        {
+            using HttpClient client = CreateClient(timeoutMs);
+            using HttpResponseMessage response = await client.GetAsync(new Uri($"{url.TrimEnd('/')}/livez"));
+            response.Headers.NonValidated.TryGetValues("RaftStore-Node", out HeaderStringValues name);
+            response.Headers.NonValidated.TryGetValues("RaftStore-Cluster", out HeaderStringValues cluster);
+            if (NodeName.IsValid(name.ToString()) && ulong.TryParse(cluster.ToString(), NumberStyles.AllowHexSpecifier, provider: null, out ulong id))
+            {
+                return new ProbedNode(url, name.ToString(), new ClusterId(id));
+            }
+
+            return null;
+        }
+        catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    /// <inheritdoc/>
     public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) => OnOwnThreadAsync<IBootstrapConnection>(() =>
     {
         PeerSocket socket = sockets.Connect(address, timeoutMs);
@@ -50,6 +74,16 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
     /// <inheritdoc/>
     public async Task<(HttpStatusCode Status, string Body)> PostAsync(string url, byte[] json, int timeoutMs, CancellationToken cancellationToken)
     {
+        using HttpClient client = CreateClient(timeoutMs);
+        using HttpRequestMessage request = new(HttpMethod.Post, url) { Content = new ByteArrayContent(json) };
+        request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
+        request.Headers.Authorization = joinTokenFile is null ? null : new AuthenticationHeaderValue("Bearer", ReadToken(joinTokenFile));
+        using HttpResponseMessage response = await client.SendAsync(request, cancellationToken);
+        return (response.StatusCode, await response.Content.ReadAsStringAsync(cancellationToken));
+    }
+
+    private HttpClient CreateClient(int timeoutMs)
+    {
         SocketsHttpHandler handler = new() { AllowAutoRedirect = false, UseProxy = false };
         if (sockets.Credentials is { } credentials)
         {
@@ -57,12 +91,7 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
             handler.SslOptions.Trust(credentials.Authorities!);
         }
 
-        using HttpClient client = new(handler) { Timeout = TimeSpan.FromMilliseconds(timeoutMs), MaxResponseContentBufferSize = MaxResponseBytes };
-        using HttpRequestMessage request = new(HttpMethod.Post, url) { Content = new ByteArrayContent(json) };
-        request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
-        request.Headers.Authorization = joinTokenFile is null ? null : new AuthenticationHeaderValue("Bearer", ReadToken(joinTokenFile));
-        using HttpResponseMessage response = await client.SendAsync(request, cancellationToken);
-        return (response.StatusCode, await response.Content.ReadAsStringAsync(cancellationToken));
+        return new HttpClient(handler) { Timeout = TimeSpan.FromMilliseconds(timeoutMs), MaxResponseContentBufferSize = MaxResponseBytes };
     }
 
     /// <summary>Reads the token for each request, because it may come late or be renewed, and a member does not need it any more.</summary>

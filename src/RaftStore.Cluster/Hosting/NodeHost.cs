@@ -486,7 +486,12 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             Close();
         }
 
-        if (Running is not null)
+        if (Running is not null && _directory!.Guard().Loss is { } loss)
+        {
+            Fail(new DataDirectoryException(loss.Path, -1, $"the node has stopped while its files were missing: {loss.Obstacle}",
+                "Start it again only with its own directory back in place. See 'Files have vanished' in docs/troubleshooting.md"));
+        }
+        else if (Running is not null)
         {
             NodeLog.Stopped(_log, (long)Stopwatch.GetElapsedTime(started).TotalMilliseconds);
         }

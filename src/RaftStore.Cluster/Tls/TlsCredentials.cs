@@ -64,13 +64,18 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
     /// <summary>Accepts only certificates that one of the CAs has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
     public X509ChainPolicy? TrustOnlyAuthorities() => Authorities is null ? null : TrustAnchors.PolicyFor(Authorities);
 
-    /// <summary>Warns of the first expiry that is near.</summary>
+    /// <summary>Warns of the first expiry that is near, or of a certificate that is not valid yet.</summary>
     /// <param name="purpose">"clients" or "nodes".</param>
     /// <param name="now">The time in UTC.</param>
     /// <returns>A sentence without its full stop; null if no expiry is near.</returns>
     public string? DescribeExpiry(string purpose, DateTime now)
     {
         Validity own = Validity.Of(Certificate.TargetCertificate);
+        if (now < own.NotBefore)
+        {
+            return $"The certificate for {purpose} is not valid until {own.NotBefore:u}, according to this machine's clock";
+        }
+
         if (CaValidity is { } ca && ca.IsEnding(now) && (ca.NotAfter <= own.NotAfter || !own.IsEnding(now)))
         {
             return $"The CA for {purpose} {ca.DescribeEnd(now)}";

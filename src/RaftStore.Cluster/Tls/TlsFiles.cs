@@ -16,10 +16,16 @@ internal sealed class TlsFiles : IDisposable
     private readonly Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> _findFaults;
     private readonly ILogger _log;
     private readonly Timer _timer;
-    private (string, string, string?) _seen;
+    private PemTexts? _seen;
     private DateTime _warned;
     private DateTime _retryAt = DateTime.MaxValue;
     private TlsCredentials _current;
+
+    /// <summary>Why the other side is likely to refuse the certificate in use; null if there is no known reason.</summary>
+    private volatile string? _fault;
+
+    /// <summary>Why the files that are there now were not loaded; null if they are in use.</summary>
+    private volatile string? _refusal;
 
     /// <summary>Reads the files.</summary>
     /// <param name="purpose">The certificates' purpose as shown in messages: "clients" or "nodes".</param>
@@ -34,8 +40,8 @@ internal sealed class TlsFiles : IDisposable
         _log = log;
         try
         {
-            _seen = ReadText();
-            _current = TlsCredentials.Read(_seen.Item1, _seen.Item2, _seen.Item3);
+            _seen = PemTexts.Read(paths);
+            _current = _seen.Parse();
         }
         catch (Exception e) when (IsBadFile(e))
         {
@@ -47,6 +53,7 @@ internal sealed class TlsFiles : IDisposable
         foreach (string fault in findFaults(_current, null))
         {
             SecurityLog.CertificateFaulty(_log, Purpose, _paths.Certificate, fault);
+            _fault ??= fault;
         }
 
         _timer = new Timer(_ => Reload(), state: null, ReloadInterval, ReloadInterval);
@@ -61,7 +68,40 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>Closes connections whose CA is no longer trusted.</summary>
     public CaTrustMonitor Trust { get; } = new(grace: 2 * ReloadInterval);
 
-    private string FileNames => $"{_paths.Certificate} and {_paths.Key}{(_paths.Authorities is null ? "" : $" with the CA file {_paths.Authorities}")}";
+    private string FileNames => NamesOf(_paths);
+
+    /// <summary>Tries to read certificate files.</summary>
+    /// <returns>The files and what is wrong with them; null if a node can start with them.</returns>
+    public static string? FindObstacle(TlsPaths paths)
+    {
+        try
+        {
+            PemTexts.Read(paths).Parse();
+            return null;
+        }
+        catch (Exception e) when (IsBadFile(e))
+        {
+            return $"{NamesOf(paths)}: {Describe(e)}";
+        }
+    }
+
+    /// <summary>Describes what may break connections now, soon, or after a restart. Never blocks.</summary>
+    /// <param name="now">The time in UTC.</param>
+    /// <returns>A sentence without its full stop; null if all is well.</returns>
+    public string? DescribeProblem(DateTime now)
+    {
+        if (_refusal is { } refusal)
+        {
+            return $"The new certificate for {Purpose} was not loaded. {refusal.TrimEnd('.')}";
+        }
+
+        if (_fault is { } fault)
+        {
+            return $"The certificate for {Purpose} {fault}";
+        }
+
+        return Current.DescribeExpiry(Purpose, now);
+    }
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
@@ -73,14 +113,18 @@ internal sealed class TlsFiles : IDisposable
         try
         {
             WarnBeforeExpiry();
-            (string, string, string?) now = ReadText();
-            if (now == _seen && DateTime.UtcNow < _retryAt)
+            PemTexts? before = _seen;
+
+            // If a file is gone, the others count as new when it returns.
+            _seen = null;
+            _seen = PemTexts.Read(_paths);
+            if (_seen == before && DateTime.UtcNow < _retryAt)
             {
                 return;
             }
 
-            (_seen, _retryAt) = (now, DateTime.MaxValue);
-            TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
+            _retryAt = DateTime.MaxValue;
+            TlsCredentials next = _seen.Parse();
             CheckDates(next);
 
             // Reject the new certificate only for validation errors that the current certificate does not have. Some validation errors are harmless: for
@@ -93,10 +137,13 @@ internal sealed class TlsFiles : IDisposable
             Trust.Replace(next.Authorities);
             Volatile.Write(ref _current, next);
             _warned = default;
+            _refusal = null;
+            _fault = _findFaults(next, null).FirstOrDefault();
             SecurityLog.CertificateInUse(_log, Purpose, _current.Certificate.TargetCertificate.Subject, _current.NotAfter);
         }
         catch (Exception e) when (IsBadFile(e))
         {
+            _refusal = Describe(e);
             SecurityLog.CertificateRefused(_log, Purpose, FileNames, Describe(e));
         }
     }
@@ -130,6 +177,14 @@ internal sealed class TlsFiles : IDisposable
 
     private static string Describe(Exception e) => e.Message.TrimEnd('.') + ".";
 
-    private (string, string, string?) ReadText() => (File.ReadAllText(_paths.Certificate), File.ReadAllText(_paths.Key),
-        _paths.Authorities is null ? null : File.ReadAllText(_paths.Authorities));
+    private static string NamesOf(TlsPaths paths) =>
+        $"{paths.Certificate} and {paths.Key}{(paths.Authorities is null ? "" : $" with the CA file {paths.Authorities}")}";
+
+    private sealed record PemTexts(string Certificate, string Key, string? Authorities)
+    {
+        public static PemTexts Read(TlsPaths paths) =>
+            new(File.ReadAllText(paths.Certificate), File.ReadAllText(paths.Key), paths.Authorities is null ? null : File.ReadAllText(paths.Authorities));
+
+        public TlsCredentials Parse() => TlsCredentials.Read(Certificate, Key, Authorities);
+    }
 }

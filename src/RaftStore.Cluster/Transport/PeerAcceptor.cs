@@ -31,7 +31,8 @@ internal interface IMemberTransport
 /// <summary>Serves connections on the peer port: performs the handshake, then passes the connection to the bootstrap handler or the running node. Rejected
 /// connections are closed and counted.</summary>
 /// <param name="self">The identity that this node uses until it belongs to a cluster.</param>
-/// <param name="describe">Builds this node's response to a probe. The callback receives the name and the peer address of the probing node.</param>
+/// <param name="describe">Builds this node's response to a probe. The callback receives the name of the probing node, and its peer address if it
+/// searches for peers.</param>
 /// <param name="sockets">Opens and counts connections.</param>
 internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerInfo> describe, PeerLimits limits, PeerSockets sockets, ILogger log)
 {
@@ -125,8 +126,15 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     public HandshakeResponse Welcome(HandshakeRequest request, IMemberTransport? transport, bool canBootstrap)
     {
         HandshakeResponse response = HandshakeRules.Respond(request, transport?.Self ?? self, transport?.Members, canBootstrap);
-        return WithVersions(response.Refusal == HandshakeRefusal.None && request.Channel == HandshakeChannel.Probe
-            ? ProbeResponse.Create(describe(request.SenderName, request.PeerAddress), response.Version) : response);
+        if (response.Refusal != HandshakeRefusal.None || request.Channel != HandshakeChannel.Probe)
+        {
+            return WithVersions(response);
+        }
+
+        // A discovering node follows up every address that it is told. A cluster that only asks who is here must not draw it in.
+        bool isSearching = request.ClusterId == ClusterId.None.Value;
+        PeerInfo described = describe(request.SenderName, isSearching ? request.PeerAddress : "");
+        return WithVersions(ProbeResponse.Create(described, response.Version));
     }
 
     /// <summary>The last step of a member's handshake: refuses the sender if another process runs as that member.</summary>

@@ -62,6 +62,7 @@ public static class HandshakeRules
     {
         MinVersion = MinVersion,
         MaxVersion = MaxVersion,
+        ClusterId = sender.Cluster.Value,
         SenderName = sender.Name,
         Channel = HandshakeChannel.Probe,
         ClientAddress = sender.ClientAddress,

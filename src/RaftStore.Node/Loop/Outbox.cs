@@ -8,7 +8,8 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, NodeCo
 {
     private readonly List<Heartbeat> _announcements = [];
 
-    /// <summary>While true, votes and acknowledgements are dropped, as if the network had lost them. The others then do without this node.</summary>
+    /// <summary>While true, Raft's responses are dropped, as if the network had lost them. The others then do without this node, and may let a spare replace
+    /// it.</summary>
     public bool WithholdsPromises { get; set; }
 
     /// <summary>Holds a heartbeat that only announces a commit until <see cref="Flush"/>, because a forward response may make it redundant.</summary>
@@ -34,7 +35,7 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, NodeCo
     /// <returns>False if the message was certainly not sent.</returns>
     public bool Send(Message message)
     {
-        if (WithholdsPromises && message is PreVoteResponse or VoteResponse or AppendEntriesResponse or HeartbeatResponse or InstallSnapshotResponse)
+        if (WithholdsPromises && IsResponse(message))
         {
             return false;
         }
@@ -63,4 +64,7 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, NodeCo
 
     /// <summary>Creates the envelope for a non-Raft message, using the current term.</summary>
     public FrameEnvelope EnvelopeFor(RaftNode core, NodeId to) => new(cluster, core.Id, to, core.Term);
+
+    private static bool IsResponse(Message message) =>
+        message is PreVoteResponse or VoteResponse or AppendEntriesResponse or HeartbeatResponse or InstallSnapshotResponse or RoundTripResponse;
 }

@@ -39,6 +39,9 @@ public sealed record QuorumLossRecovery
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
     public QuarantineInfo? Quarantine { get; init; }
 
+    /// <inheritdoc cref="DataDirectory.IsOlderCopy"/>
+    public bool IsOlderCopy { get; init; }
+
     /// <summary>How the replayed state differs from the recorded checkpoint; null if it matches.</summary>
     public string? Mismatch { get; init; }
 
@@ -122,7 +125,7 @@ public sealed record QuorumLossRecovery
                     "No intact state precedes this damage. Recover another member's directory, or restore a backup");
             }
 
-            return state with { Damage = new DirectoryDamage(damage.Diagnosis, salvaged.LastLostIndex, lost) };
+            return state with { Damage = new DirectoryDamage(damage.Diagnosis, salvaged.LastLostIndex, salvaged.IsEndKnown, lost) };
         }
 
         private static void List(List<DiscardedLogEntry> list, Entry entry)
@@ -168,7 +171,7 @@ public sealed record QuorumLossRecovery
             {
                 Identity = identity,
                 Members = replay.BaseConfiguration,
-                Term = log.HardState.Term,
+                Term = Math.Max(log.HardState.Term, replay.Applied.Term),
                 Snapshot = replay.Snapshot,
                 Last = replay.Applied,
                 CommitIndex = log.CommitIndex,
@@ -176,6 +179,7 @@ public sealed record QuorumLossRecovery
                 CommittedRevision = committedRevision,
                 TornBytes = log.TornBytes,
                 Quarantine = directory.Quarantine.Read(),
+                IsOlderCopy = directory.IsOlderCopy,
                 Mismatch = replay.Mismatch,
                 Skipped = _skipped,
                 SkippedRequests = _skippedRequests,
@@ -194,8 +198,13 @@ public sealed record QuorumLossRecovery
 /// <summary>The damage in a data directory, and its cost.</summary>
 /// <param name="Diagnosis">The file, the offset and the finding of the first damage.</param>
 /// <param name="LastLostIndex">The entries after <see cref="QuorumLossRecovery.Last"/> are lost, at least up to this index; null if none is.</param>
+/// <param name="IsEndKnown">False if the directory no longer tells how long its log was.</param>
 /// <param name="Readable">The lost entries that can still be read; at most <see cref="QuorumLossRecovery.MaxListed"/>.</param>
-public sealed record DirectoryDamage(string Diagnosis, long? LastLostIndex, IReadOnlyList<DiscardedLogEntry> Readable);
+public sealed record DirectoryDamage(string Diagnosis, long? LastLostIndex, bool IsEndKnown, IReadOnlyList<DiscardedLogEntry> Readable)
+{
+    /// <summary>False if the recovered state certainly has every entry that the node had.</summary>
+    public bool MayLoseEntries => LastLostIndex is not null || !IsEndKnown;
+}
 
 /// <summary>An entry that a recovery discards.</summary>
 /// <param name="Id">The entry's index and term.</param>

@@ -19,13 +19,14 @@ internal sealed class SparePolicy(CoreState state, Replicator replicator)
     /// <returns><see cref="SpareWait.None"/> if there is a place.</returns>
     public SpareWait FindPlace(Member spare, out NodeId replaced)
     {
-        // Two voters cannot have the same name, so a spare with a voter's name can take only that voter's place.
-        bool hasVotersName = Current.KeepsVote(spare.Replaces);
+        // Two voters cannot have the same name or address, so a spare with a voter's name or address can take only that voter's place.
+        Member? predecessor = Current.Voters.FirstOrDefault(voter => voter.Id == spare.Replaces)
+            ?? Current.Voters.FirstOrDefault(voter => voter.PeerAddress == spare.PeerAddress);
         SpareWait wait = SpareWait.Vacancy;
         replaced = NodeId.None;
         foreach (Member voter in Current.Voters)
         {
-            if (!IsDead(voter.Id) || (hasVotersName && voter.Id != spare.Replaces))
+            if (!IsDead(voter.Id) || (predecessor is not null && voter != predecessor))
             {
                 continue;
             }
@@ -40,7 +41,25 @@ internal sealed class SparePolicy(CoreState state, Replicator replicator)
             }
         }
 
-        bool fillsVacancy = Current.Voters.Length < Current.WantedVoters && !hasVotersName;
-        return fillsVacancy || !replaced.IsNone ? SpareWait.None : wait;
+        if (!replaced.IsNone)
+        {
+            return SpareWait.None;
+        }
+
+        if (predecessor is not null || Current.Voters.Length >= Current.WantedVoters)
+        {
+            return wait;
+        }
+
+        return WouldCrowdZone(spare) ? SpareWait.Zone : SpareWait.None;
+    }
+
+    /// <summary>True if the spare would give its zone a majority of the wanted voters, although three zones could survive the loss of any one.</summary>
+    private bool WouldCrowdZone(Member spare)
+    {
+        IEnumerable<Member> candidates = Current.Voters.Concat(Current.Learners.Where(learner => learner.IsSpare));
+        int zones = candidates.Select(member => member.Zone).Where(zone => zone.Length > 0).Distinct().Count();
+        int votersInZone = Current.Voters.Count(voter => voter.Zone == spare.Zone) + 1;
+        return zones >= 3 && spare.Zone.Length > 0 && votersInZone >= Majority.Of(Current.WantedVoters);
     }
 }

@@ -30,7 +30,9 @@ internal sealed class AccessControlMiddleware(
             return problem;
         }
 
-        if (log.MustRefuse)
+        // An operator must still be able to ask the node what is wrong.
+        bool isDiagnosis = request.Policy.NodeState <= RequiredNodeState.Bootstrapped && HttpMethods.IsGet(context.Request.Method);
+        if (log.MustRefuse && !isDiagnosis)
         {
             problem ??= new Problem(ProblemType.Overloaded, "The audit log cannot be written, and --audit-log-full refuse forbids requests without it.");
         }

@@ -59,8 +59,13 @@ function Dashboard({ onLogOut }) {
         </p>`}
       ${model && page.asksMembers && !monitor.error && html`<${MissingDetails} members=${model.members} onLogIn=${onLogOut} />`}
       ${model ? html`<${Page} key=${page.path} View=${page.View} model=${model} monitor=${monitor} parameters=${route.parameters} />`
-        : !monitor?.error && html`<${Empty}>${monitor ? `${monitor.self.name} is ${monitor.self.phase}: ${monitor.self.detail}` : 'Loading…'}<//>`}
+        : !monitor?.error && html`<${Empty}>${monitor ? describeStart(monitor.self) : 'Loading…'}<//>`}
     </main>`;
+}
+
+/** A node without a cluster has only its health checks to show. */
+function describeStart({ name, problems }) {
+  return problems?.map(problem => `${problem.check} on ${name}. ${problem.message} ${problem.remedy}`).join(' ') || 'Loading…';
 }
 
 /** A page that throws must not leave old data on the screen as if it were current. */

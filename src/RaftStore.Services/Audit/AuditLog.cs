@@ -58,9 +58,8 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>The timestamp at which the current write began; 0 between writes.</summary>
     private long _writingSince;
 
-    /// <summary>Opens the file. A pipe may get its reader later.</summary>
+    /// <summary>Opens the file. If that fails, the log keeps trying, and <see cref="Failure"/> says why.</summary>
     /// <param name="time">Measures how long a write takes.</param>
-    /// <exception cref="SettingsException">The file cannot be opened.</exception>
     public AuditLog(AuditSettings settings, string node, ILogger log, TimeProvider? time = null)
     {
         _settings = settings;
@@ -73,11 +72,6 @@ internal sealed class AuditLog : IAsyncDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            if (Inode.At(settings.Path) is not { IsPipe: true })
-            {
-                throw new SettingsException($"--audit-log {settings.Path} cannot be written: {e.Message}");
-            }
-
             NoteError(e);
         }
 

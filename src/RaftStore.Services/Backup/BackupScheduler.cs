@@ -118,7 +118,7 @@ internal sealed class BackupScheduler
     };
 
     /// <summary>How often the scheduler lists the files in the backup target.</summary>
-    private int PollMs => Math.Clamp(6 * _settings.BackupArchiveIntervalMs, 3000, 60_000);
+    public int PollMs => Math.Clamp(6 * _settings.BackupArchiveIntervalMs, 3000, 60_000);
 
     /// <summary>How long a follower waits for the leader to do overdue backup work before doing the work itself. Each member waits for a different time, so
     /// that only one follower takes over the backups. Read replicas come last.</summary>

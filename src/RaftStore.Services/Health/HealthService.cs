@@ -2,6 +2,7 @@ using RaftStore.Cluster.Bootstrap;
 using RaftStore.Contracts;
 using RaftStore.Node;
 using RaftStore.Services.Audit;
+using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
@@ -14,7 +15,8 @@ namespace RaftStore.Services.Health;
 /// Thread-safe.</summary>
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
-internal sealed class HealthService(NodeService node, ServerSettings settings, AuditLog? audit = null, BackupScheduler? backups = null)
+internal sealed class HealthService(
+    NodeService node, ServerSettings settings, Authenticator authenticator, Authorizer permissions, AuditLog? audit = null, BackupScheduler? backups = null)
 {
     /// <summary>The check that fails while the node cannot serve even stale reads.</summary>
     public const string SerializableRead = "serializable_read";
@@ -34,9 +36,8 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
     /// <c>docs/health.md</c>.</summary>
     public IReadOnlyList<HealthCheck> Checks => field ??=
     [
-        new("running", OutOfService, FindShutdown, "Wait until it has stopped."),
         new("data_corruption", OutOfService, FindCorruption, $"Keep a copy of its data directory, report this, and run kvctl member repair {settings.Name}."),
-        new(SerializableRead, OutOfService, FindMissingState, "Wait. If this lasts, read its log."),
+        new(SerializableRead, OutOfService, FindMissingState, "If this lasts, read its log."),
         new("files", OutOfService, FindLostFiles, "Do not stop the node. If it cannot write its files again, save its state with kvctl snapshot save "
             + $"rescue.snap --consistency stale --endpoints {settings.Advertise}. See 'Files have vanished' in docs/troubleshooting.md."),
         new("cluster_id", OutOfService, () => FindForeignNodes(isOutnumbered: true), CorrectAddresses),
@@ -50,11 +51,13 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
         new("quota", Degraded, FindFullStore, "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
             + "If the cluster is read-only, then run kvctl settings set readOnly=0."),
         new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
-        new("audit_log", Warning, FindAuditFailure, "Free space on its disk, or correct the path and its permissions. The node resumes by itself."),
+        new("audit_log", Warning, FindAuditFailure, "Check its path, its permissions, and its disk or its reader. The node resumes by itself."),
         new("backups", Warning, FindFailingBackups,
             "Check that the target is reachable and has space, and that the credentials are valid. Meanwhile, run kvctl snapshot save."),
-        new("certificates", Warning, FindExpiringCertificate,
+        new("certificates", Warning, FindBadCertificate,
             "Replace the files, which the node reloads without a restart. For a CA, see 'Change the CA' in docs/tls.md."),
+        new("node_user", Warning, FindMissingNodeUser,
+            "Add a user with --no-password and the permission members for its peer certificate, or give it --join-token-file. See 'Nodes' in docs/users.md."),
     ];
 
     private DateTime Now => node.Host.Time.GetUtcNow().UtcDateTime;
@@ -74,6 +77,9 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
 
         return problems;
     }
+
+    /// <summary>True if no check takes the node out of service now. Never waits.</summary>
+    public bool IsInService() => Checks.All(check => check.Impact != OutOfService || check.Find() is null);
 
     /// <summary>Runs a check for a probe. A probe may wait, so it tries a linearizable read, and does not rely on the last heartbeat.</summary>
     /// <returns>Null if the check passes.</returns>
@@ -109,13 +115,16 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
         return null;
     }
 
-    private HealthFault? FindShutdown() => node.Stopping.IsCancellationRequested ? new("The node is shutting down") : null;
-
     private HealthFault? FindCorruption() =>
         node.StatusOrNull?.Divergence is null ? null : new("The node is quarantined, because its state differs from the others'");
 
     private HealthFault? FindMissingState()
     {
+        if (node.Stopping.IsCancellationRequested)
+        {
+            return new("The node is shutting down");
+        }
+
         if (node.StatusOrNull is not { } status)
         {
             return new($"The node has not started: {node.PhaseDetail}");
@@ -124,6 +133,11 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
         if (status.Loading is { } loading)
         {
             return new($"The node is loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB");
+        }
+
+        if (!node.Host.ForeignNodes.IsKnown)
+        {
+            return new("The node is asking its peers which cluster they belong to");
         }
 
         return node.ReadReplicaProblem is { } problem ? new(problem.Detail) : null;
@@ -139,14 +153,9 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
     private HealthFault? FindForeignNodes(bool isOutnumbered)
     {
         ForeignNodes found = node.Host.ForeignNodes;
-        if (found.IsOutnumbering != isOutnumbered || (found.IsKnown && found.Nodes.IsEmpty))
+        if (found.IsOutnumbering != isOutnumbered || found.Nodes.IsEmpty)
         {
             return null;
-        }
-
-        if (!found.IsKnown)
-        {
-            return new("The node is asking its peers which cluster they belong to");
         }
 
         string text = isOutnumbered
@@ -181,8 +190,9 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
     private HealthFault? FindStalledCommit() => node.StatusOrNull is { IsCommitStalled: true } status
         ? new($"The commit index stands still at {status.CommitIndex}, because the leader's entries reach no majority") : null;
 
+    /// <summary>A node without its files holds its writes back, although its disk works.</summary>
     private HealthFault? FindStuckDisk() =>
-        node.StatusOrNull is { IsDiskStuck: true } ? new("The disk is stuck. Writes need working disks on a majority") : null;
+        node.StatusOrNull is { IsDiskStuck: true, LostFiles: null } ? new("The disk is stuck. Writes need working disks on a majority") : null;
 
     private HealthFault? FindFullDisk()
     {
@@ -214,9 +224,10 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
         return quota.IsNearlyFull ? new("The store is full or nearly full. At its quota, puts are refused") : null;
     }
 
-    private HealthFault? FindAuditFailure() => audit?.Failure is { } failure ? new("The audit log cannot be written", failure) : null;
+    private HealthFault? FindAuditFailure() => audit?.Failure is { } failure ? new("The audit log fails", failure) : null;
 
-    /// <summary>A backup takes time, and a change of the leader may interrupt it, so only the second missed backup counts.</summary>
+    /// <summary>A backup takes time, and a change of the leader may interrupt it, so only the second missed backup counts. A follower hears of a
+    /// backup only when it lists the target.</summary>
     private HealthFault? FindFailingBackups()
     {
         if (backups is null)
@@ -230,12 +241,25 @@ internal sealed class HealthService(NodeService node, ServerSettings settings, A
         }
 
         TimeSpan age = Now - (backups.LastSuccess ?? _startTime);
-        return age.TotalMilliseconds > 2.0 * settings.BackupIntervalMs ? new("No backup has succeeded for two intervals") : null;
+        return age.TotalMilliseconds > (2.0 * settings.BackupIntervalMs) + backups.PollMs ? new("No backup has succeeded for two intervals") : null;
     }
 
-    private HealthFault? FindExpiringCertificate()
+    /// <summary>A node needs its user only once it has lost its disk, which is a bad moment to find out.</summary>
+    private HealthFault? FindMissingNodeUser()
     {
-        string[] warnings = [.. node.Certificates.Select(files => files.Current.DescribeExpiry(files.Purpose, Now)).OfType<string>()];
-        return warnings.Length == 0 ? null : new(string.Join(". ", warnings));
+        if (!settings.Rejoins || settings.JoinTokenFile is not null || permissions.Rules is not { IsEnabled: true } rules)
+        {
+            return null;
+        }
+
+        Caller self = authenticator.Identify(anonymous: default, rules, node.PeerCertificates?.Current.Certificate.TargetCertificate);
+        Problem? refusal = permissions.Check(new ServiceCallContext(self, RequiredPermission.Members), rules);
+        return refusal is null ? null : new("The node could not rejoin after losing its disk, because it has no user that may change the members");
+    }
+
+    private HealthFault? FindBadCertificate()
+    {
+        string[] warnings = [.. node.Certificates.Select(files => files.DescribeProblem(Now)).OfType<string>()];
+        return warnings.Length == 0 ? null : new("A certificate needs attention", string.Join(". ", warnings));
     }
 }

@@ -10,6 +10,8 @@ public sealed record FileLoss(string Path, string? Obstacle);
 /// the path is still the node's own, and waits while it is not. Thread-safe.</summary>
 public sealed class GuardedFileSystem : IFileSystem, IDisposable
 {
+    private const string ForeignSuffix = ".foreign";
+
     private readonly Lock _gate = new();
     private readonly IFileSystem _files;
     private readonly string _root;
@@ -45,6 +47,12 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         foreach (string directory in subdirectories.Where(files.DirectoryExists))
         {
             _subdirectories.Add(directory, IdAt(directory));
+
+            // From now on, a segment or a snapshot is the node's own exactly if it is held.
+            foreach (string path in DataFilesIn(directory))
+            {
+                Open(path, FileOpenMode.Read).Dispose();
+            }
         }
     }
 
@@ -60,6 +68,9 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
     /// <summary>Blocks for a while, before an operation that waits for lost files tries again. It may throw to end the wait. If it is null, as in a simulation,
     /// such an operation fails instead.</summary>
     public Action? Pause { get; set; }
+
+    /// <summary>Tells whether the directory that has taken the place of the node's own is a copy of it.</summary>
+    internal Func<bool> IsReplacedByCopy { get; init; } = () => false;
 
     /// <summary>Checks every path, and writes the lost files again. If nothing is lost, this costs one <c>statx</c> for each file.</summary>
     /// <returns>True if all files are at their paths, and as durable as they were. Otherwise <see cref="Loss"/> says why not.</returns>
@@ -296,6 +307,7 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         string? obstacle;
         try
         {
+            MarkCopy();
             obstacle = FindOtherVolume() ?? RegainLock() ?? RewriteAll();
         }
         catch (StorageIoException failure)
@@ -311,6 +323,15 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         else if (obstacle != loss.Obstacle)
         {
             _loss = loss with { Obstacle = obstacle };
+        }
+    }
+
+    // A copy lacks whatever the node has promised since it was made, but the next process would start from it.
+    private void MarkCopy()
+    {
+        if (IdAt(_root) != _rootId && IsReplacedByCopy() && !_files.FileExists(_markerPath))
+        {
+            DurableFiles.CreateEmpty(_files, _root, _markerPath);
         }
     }
 
@@ -355,6 +376,7 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         {
             _files.CreateDirectory(directory);
             _subdirectories[directory] = IdAt(directory);
+            SetAsideForeignFiles(directory);
         }
 
         // With the small files in place, raftstore recover can read whatever else is back at a crash.
@@ -380,6 +402,18 @@ public sealed class GuardedFileSystem : IFileSystem, IDisposable
         _files.SyncDirectory(_root);
         return null;
     }
+
+    // A directory that was put back from a backup brings old segments, with which the next start would refuse the log.
+    private void SetAsideForeignFiles(string directory)
+    {
+        foreach (string path in DataFilesIn(directory).Where(path => !_held.ContainsKey(path)))
+        {
+            _files.Rename(path, path + ForeignSuffix);
+        }
+    }
+
+    private string[] DataFilesIn(string directory) =>
+        [.. _files.ListFiles(directory).Where(name => Path.GetExtension(name) is ".wal" or ".snap").Select(name => DurableFiles.Combine(directory, name))];
 
     private FileId? IdAt(string path) => _files.Stat(path)?.Id;
 }

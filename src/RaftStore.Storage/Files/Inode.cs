@@ -1,10 +1,9 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>Identifies a file, a pipe or a device, whatever its name is. Only Linux tells this.</summary>
-/// <param name="Device">The number of its file system.</param>
-/// <param name="Number">Its number in that file system.</param>
+/// <summary>Tells files, pipes and devices apart. Only Linux tells this.</summary>
+/// <param name="Id">Which one it is, whatever its name.</param>
 /// <param name="Type">The bits <c>S_IFMT</c> of its mode; see inode(7).</param>
-public readonly record struct Inode(ulong Device, ulong Number, int Type)
+public readonly record struct Inode(FileId Id, int Type)
 {
     /// <summary>True for an ordinary file.</summary>
     public bool IsRegular => Type == 0x8000;
@@ -35,6 +34,6 @@ public readonly record struct Inode(ulong Device, ulong Number, int Type)
             return null;
         }
 
-        return new Inode(result.Device, result.Inode, result.Mode & TypeMask);
+        return new Inode(new FileId(result.Device, result.Inode), result.Mode & TypeMask);
     }
 }

@@ -73,7 +73,7 @@ internal sealed class DoubleBufferedFile : IDisposable
             long[] sequences = [slots.SequenceOf(found[0], 0), slots.SequenceOf(found[1], SlotStrideBytes)];
             if (sequences[0] < 0 && sequences[1] < 0)
             {
-                throw new DataDirectoryException(path, 0, "both copies in this file are damaged, which no crash can cause", WalDirectory.Advice);
+                throw WalDirectory.Damage(path, 0, "both copies in this file are damaged, which no crash can cause");
             }
 
             int newest = sequences[1] > sequences[0] ? 1 : 0;

@@ -4,8 +4,9 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>What is left of a damaged log.</summary>
 /// <param name="Log">The entries that follow the snapshot without a gap.</param>
-/// <param name="LastLostIndex">The last entry that is known to be lost; null if the damage has cost nothing.</param>
-public sealed record SalvagedLog(RecoveredLog Log, long? LastLostIndex);
+/// <param name="LastLostIndex">The last entry that is known to be lost; null if none is.</param>
+/// <param name="IsEndKnown">False if the file with the log's durable end is lost, so that later entries may be missing without a trace.</param>
+public sealed record SalvagedLog(RecoveredLog Log, long? LastLostIndex, bool IsEndKnown);
 
 /// <summary>Reads a log that startup refuses, for <c>raftstore recover</c>. Nothing on the disk is changed. The result may lack acknowledged entries, so the
 /// node must never run on it as the same member.</summary>
@@ -17,6 +18,7 @@ public sealed class LogSalvage
     private readonly string _directory;
     private readonly ClusterId _cluster;
     private readonly EntryId _snapshot;
+    private readonly List<long> _segments;
     private LogReplay _replay;
     private uint? _chain;
     private uint _epoch;
@@ -29,31 +31,53 @@ public sealed class LogSalvage
         _directory = directory;
         _cluster = cluster;
         _snapshot = snapshot;
+        _segments = files.DirectoryExists(directory) ? WalDirectory.ListSegments(files, directory) : [];
         _replay = ReplayAfter(snapshot);
     }
 
     /// <summary>Reads the entries after a snapshot, up to the first damage that the snapshot does not cover.</summary>
     /// <param name="committed">Receives the batches that are known to be committed, in order. The result has the remaining ones.</param>
     /// <param name="lost">Then receives the intact batches beyond the damage, which cannot be used.</param>
-    /// <exception cref="DataDirectoryException">The file with the term or the file with the durable end is unreadable.</exception>
+    /// <exception cref="DataDirectoryException">A file belongs to another cluster, or has a newer format.</exception>
     public static SalvagedLog Read(IFileSystem files, string directory, ClusterId cluster, EntryId snapshot, Action<EntryBatch> committed,
         Action<EntryBatch> lost)
     {
-        using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
-        using DurableLogEndFile durable = DurableLogEndFile.Open(files, directory, cluster);
+        HardState? hardState = ReadIfIntact(files, directory, HardStateFile.Name, () =>
+        {
+            using HardStateFile file = HardStateFile.Open(files, directory, cluster);
+            return file.Value;
+        });
+        DurableLogEnd? recordedEnd = ReadIfIntact(files, directory, DurableLogEndFile.Name, () =>
+        {
+            using DurableLogEndFile file = DurableLogEndFile.Open(files, directory, cluster);
+            return file.Value;
+        });
+        DurableLogEnd end = recordedEnd ?? DurableLogEndFile.Beginning;
+
+        // The recovered cluster is a new one, so it needs no vote of the old.
         LogSalvage salvage = new(files, directory, cluster, snapshot);
-        RecoveredLog log = salvage.ReadUsable(hardState.Value, committed);
+        RecoveredLog log = salvage.ReadUsable(hardState ?? default, committed);
         long lastIndex = log.Batches.Count > 0 ? log.Batches[^1].LastIndex : log.Base.Index;
-        long lastKnownIndex = Math.Max(durable.Value.LastIndex, salvage.ReadLost(lastIndex, lost));
+        long lastKnownIndex = Math.Max(end.LastIndex, salvage.ReadLost(lastIndex, lost));
 
         // Damage can also hide that entries were replaced by others with the same indexes. So the position decides, unless the snapshot has everything.
-        bool reachesEnd = salvage._end >= durable.Value.Position || snapshot.Index >= durable.Value.LastIndex;
-        if (reachesEnd && lastKnownIndex <= lastIndex)
-        {
-            return new SalvagedLog(log, LastLostIndex: null);
-        }
+        bool reachesEnd = salvage._end >= end.Position || snapshot.Index >= end.LastIndex;
+        bool isComplete = reachesEnd && lastKnownIndex <= lastIndex;
+        return new SalvagedLog(log, isComplete ? null : Math.Max(lastKnownIndex, lastIndex + 1), IsEndKnown: recordedEnd is not null);
+    }
 
-        return new SalvagedLog(log, Math.Max(lastKnownIndex, lastIndex + 1));
+    /// <returns>Null if the file is missing or damaged.</returns>
+    private static T? ReadIfIntact<T>(IFileSystem files, string directory, string name, Func<T> read)
+        where T : struct
+    {
+        try
+        {
+            return files.FileExists(DurableFiles.Combine(directory, name)) ? read() : null;
+        }
+        catch (DataDirectoryException refusal) when (refusal.IsDamage)
+        {
+            return null;
+        }
     }
 
     private static LogReplay ReplayAfter(EntryId before) => new(before, maxTerm: long.MaxValue, markStepBytes: long.MaxValue);
@@ -85,7 +109,7 @@ public sealed class LogSalvage
 
     private RecoveredLog ReadUsable(HardState hardState, Action<EntryBatch> committed)
     {
-        foreach (long sequence in WalDirectory.ListSegments(_files, _directory))
+        foreach (long sequence in _segments)
         {
             using SegmentReader reader = new(_files, _directory, sequence);
             if (!TryEnter(reader))
@@ -168,7 +192,7 @@ public sealed class LogSalvage
     /// <returns>The index of the last entry that was passed on, or <paramref name="lastIndex"/>.</returns>
     private long ReadLost(long lastIndex, Action<EntryBatch> lost)
     {
-        foreach (long sequence in WalDirectory.ListSegments(_files, _directory).Where(sequence => sequence >= _end.Segment))
+        foreach (long sequence in _segments.Where(sequence => sequence >= _end.Segment))
         {
             using SegmentReader reader = new(_files, _directory, sequence);
             foreach (ScannedRecord record in IntactRecords(reader, sequence == _end.Segment ? _end.OffsetBytes : SegmentHeader.Bytes, lastIndex))

@@ -46,6 +46,16 @@ internal static class WalDirectory
     internal static bool IsInitialized(IFileSystem files, string directory)
         => files.FileExists(DurableFiles.Combine(directory, HardStateFile.Name)) && files.FileExists(DurableFiles.Combine(directory, DurableLogEndFile.Name));
 
+    /// <summary>Checks the directory of a log that was initialized once.</summary>
+    /// <exception cref="DataDirectoryException">The directory or one of its first files is missing.</exception>
+    internal static void CheckInitialized(IFileSystem files, string directory)
+    {
+        if (!files.DirectoryExists(directory) || !IsInitialized(files, directory))
+        {
+            throw Damage(directory, -1, $"the log is missing, or its file {HardStateFile.Name} or {DurableLogEndFile.Name}");
+        }
+    }
+
     /// <summary>Starts an empty log in an existing directory: term 0, no vote, no entry. Call this method only if the node has never voted or acknowledged an
     /// entry while using this directory.</summary>
     /// <exception cref="DataDirectoryException">The directory holds segments.</exception>

@@ -86,6 +86,7 @@ public sealed class WriteAheadLog : IDisposable
     /// <exception cref="DataDirectoryException">No log exists, or <see cref="Open"/> would reject it.</exception>
     public static RecoveredLog Read(IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, ReplaySink? sink = null)
     {
+        WalDirectory.CheckInitialized(files, directory);
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
         using DurableLogEndFile durable = DurableLogEndFile.Open(files, directory, cluster);
         ScannedLog scanned = LogScanner.Scan(

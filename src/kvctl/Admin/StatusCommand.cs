@@ -112,7 +112,9 @@ internal static class StatusCommand
             return ExitCode.Unavailable;
         }
 
-        return ExitCode.Ok;
+        // The notes above have named the checks.
+        bool isAnyInService = view.Rows.Any(row => row.Status is not (null or { Problems: [{ Impact: HealthImpacts.OutOfService }, ..] }));
+        return isAnyInService ? ExitCode.Ok : ExitCode.Unavailable;
     }
 
     private static string[] Headings(ClusterView view) =>

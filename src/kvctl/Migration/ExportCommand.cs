@@ -3,6 +3,7 @@ using RaftStore.Kv.Locks;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Migration;
 
@@ -11,7 +12,7 @@ internal static class ExportCommand
 {
     public static Command Create()
     {
-        var prefix = new OptionalArgument("PREFIX", "Export the keys that begin with this. Default: all.") { DefaultValueFactory = _ => "" };
+        var prefix = new OptionalArgument("PREFIX", "Export the keys that begin with this. Default: all, also for -.") { DefaultValueFactory = _ => "" };
         Option<string> format = FileFormat.CreateOption(
             "ndjson: a JSON object per line, for any keys. json: one nested document such as appsettings.json, without the prefix.",
             FileFormat.Ndjson, FileFormat.Json);
@@ -24,7 +25,10 @@ internal static class ExportCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             bool isNested = session.Parsed.GetValue(format) == FileFormat.Json;
-            byte[] common = session.PrefixBytes(prefix.GetValue(session)!);
+
+            // Other commands take - for standard output. Whoever writes it here wants all keys, and must not get an empty backup.
+            string given = prefix.GetValue(session)!;
+            byte[] common = session.PrefixBytes(given == StandardStreams.Dash ? "" : given);
             if (isNested)
             {
                 common = FileFormat.AsFolder(session, common);

@@ -86,7 +86,7 @@ internal static class RecoverCommand
             throw new DataDirectoryException(path, -1, "there is no such directory: correct --data");
         }
 
-        using DataDirectory directory = DataDirectory.Open(files, path);
+        using DataDirectory directory = DataDirectory.Open(files, path, requiresLog: false);
         if (directory.Identity is { IsReadReplica: true } replica && !acceptsReadReplica)
         {
             throw new DataDirectoryException(path, -1, $"{replica.Name} is a read replica, and may be far behind the voters",
@@ -94,9 +94,9 @@ internal static class RecoverCommand
         }
 
         QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex ?? long.MaxValue);
-        long? lastLostIndex = state.Damage?.LastLostIndex;
-        long lastKnownIndex = lastLostIndex ?? state.Last.Index;
-        if (beforeIndex <= state.Snapshot.Index || beforeIndex > Math.Min(lastKnownIndex, state.Last.Index + 1))
+        bool mayLoseEntries = state.Damage is { MayLoseEntries: true };
+        long lastKnownIndex = state.Damage?.LastLostIndex ?? state.Last.Index;
+        if (beforeIndex <= state.Snapshot.Index || beforeIndex > state.Last.Index + (mayLoseEntries ? 1 : 0))
         {
             throw new SettingsException(
                 $"{Name}: this directory's log has the entries after {state.Snapshot.Index}, up to {state.Last.Index}, so it cannot stop before {beforeIndex}. "
@@ -115,7 +115,7 @@ internal static class RecoverCommand
         RestoredCluster plan = RestoredCluster.Create(state.Identity.Cluster, state.Identity.Name, peer, last, nowMs, bump)
             ?? throw new SettingsException($"{Name}: {RevisionBump.TooHigh} Give a smaller --bump-revision.");
         RecoveryReport.Write(output, path, state, plan);
-        if (lastLostIndex is not null && beforeIndex is null)
+        if (mayLoseEntries && beforeIndex is null)
         {
             Offer(path, state.Last.Index + 1, isDryRun, output);
         }
@@ -143,7 +143,7 @@ internal static class RecoverCommand
         if (!isDryRun)
         {
             output.Flush();
-            throw new DataDirectoryException(path, -1, "nothing was changed, because the directory is damaged and entries would be lost", advice);
+            throw new DataDirectoryException(path, -1, "nothing was changed, because the directory is damaged and entries may be lost", advice);
         }
 
         output.WriteLine(advice);

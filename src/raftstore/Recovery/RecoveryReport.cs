@@ -71,6 +71,11 @@ internal static class RecoveryReport
             output.WriteLine("If another member's directory is not quarantined and its last entry is at least as recent, recover that one instead.");
         }
 
+        if (state.IsOlderCopy)
+        {
+            output.WriteLine("This directory is marked as an older copy. Its node may have acknowledged later writes, of which it has no trace.");
+        }
+
         if (state.Mismatch is { } mismatch)
         {
             output.WriteLine($"This state is not the one that the node had: {mismatch}.");
@@ -90,15 +95,20 @@ internal static class RecoveryReport
         {
             WriteLost(output, state.Last.Index + 1, lastLostIndex, state.Damage.Readable);
         }
+        else if (state.Damage is { IsEndKnown: false })
+        {
+            output.WriteLine($"Entries after {state.Last.Index} may be lost: the file that recorded the end of the log is missing or damaged.");
+            output.WriteLine("Another member's directory or a backup may have them. If so, use that instead.");
+        }
         else if (state.Damage is not null)
         {
-            output.WriteLine("The damage costs nothing: the intact files and records hold every entry that this node had.");
+            output.WriteLine("The damage costs nothing: the intact files and records hold every entry that this directory had.");
         }
     }
 
     private static void WriteLost(TextWriter output, long first, long last, IReadOnlyList<DiscardedLogEntry> readable)
     {
-        output.WriteLine($"Lost to the damage: entries {first} to {last} ({last - first + 1}). Their writes were probably acknowledged.");
+        output.WriteLine($"Lost to the damage: at least entries {first} to {last} ({last - first + 1}). Their writes were probably acknowledged.");
         long next = first;
         foreach (DiscardedLogEntry entry in readable)
         {
@@ -178,7 +188,7 @@ internal static class RecoveryReport
                 "If you have another member's directory, run this with --dry-run there too. Recover the one whose last entry has the higher term, or the "
                 + "higher index if the terms are equal.");
         }
-        else if (state.Damage?.LastLostIndex is null)
+        else if (state is { IsOlderCopy: false, Damage: not { MayLoseEntries: true } })
         {
             output.WriteLine("No acknowledged write is missing: this was the only member with a vote.");
         }

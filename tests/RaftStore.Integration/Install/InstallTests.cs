@@ -33,8 +33,8 @@ public sealed class InstallTests
         await Task.WhenAll(machines.Select(machine => machine.PowerOffAsync()));
         await Task.WhenAll(machines.Select(machine => machine.BootAsync()));
         await n1.SucceedsAsync("[ $(kvctl get app/greeting) = hello ]");
-        await AssertRestoredAsync(n1);
-        await n3.RunAsync("systemctl start raftstore; apt-get purge -y raftstore; [ -s /var/lib/raftstore/identity.json ]");
+        await AssertRestoredAsync(n1, [n2, n3]);
+        await n3.RunAsync("systemctl start --no-block raftstore; apt-get purge -y raftstore; [ -s /var/lib/raftstore/identity.json ]");
         Assert.Equal("0", await n3.RunAsync(MainProcess));
     }
 
@@ -116,7 +116,7 @@ public sealed class InstallTests
         await n1.RunAsync("systemctl restart raftstore; kvctl put app/restarted yes");
     }
 
-    private static async Task AssertRestoredAsync(Machine n1)
+    private static async Task AssertRestoredAsync(Machine n1, Machine[] others)
     {
         await n1.RunAsync("""
             kvctl snapshot save /tmp/backup.snap
@@ -124,8 +124,13 @@ public sealed class InstallTests
             systemctl stop raftstore
             find /var/lib/raftstore -mindepth 1 -delete
             runuser -u raftstore -- kvctl snapshot restore /tmp/backup.snap --data /var/lib/raftstore --name n1 --peer n1.store.test:7500
-            systemctl start raftstore
+            systemctl start --no-block raftstore
             """);
+
+        // The restored node is a new cluster. It does not count as started while the old one runs at the addresses of its peers.
+        await n1.SucceedsAsync("systemctl show --property StatusText raftstore | grep cluster_id");
+        await Task.WhenAll(others.Select(machine => machine.RunAsync("systemctl stop raftstore")));
+        await n1.SucceedsAsync("systemctl is-active raftstore");
         Assert.Equal("hello", await n1.RunAsync("kvctl --endpoints https://localhost:7400 --cacert /etc/raftstore/ca.crt --user ada get app/greeting"));
     }
 }

@@ -13,11 +13,14 @@ internal sealed class Prometheus : IDisposable
     public Prometheus(TestCluster cluster)
     {
         string configuration = Path.Combine(cluster.Directory, "prometheus.yml");
+        string tls = cluster.RootFiles is { } root ? $"ca_file: {cluster.Certificates!.CaFile}, cert_file: {root}.crt, key_file: {root}.key" : "";
         File.WriteAllText(configuration, $$"""
             global: { scrape_interval: 1s, evaluation_interval: 1s }
             rule_files: ["{{PathOf("alerts.yml")}}"]
             scrape_configs:
               - job_name: {{Job}}
+                scheme: {{cluster.Nodes[0].ClientUrl.Scheme}}
+                tls_config: { {{tls}} }
                 static_configs:
                   - targets: [{{string.Join(", ", cluster.Nodes.Select(node => $"\"127.0.0.1:{node.ClientPort}\""))}}]
             """);

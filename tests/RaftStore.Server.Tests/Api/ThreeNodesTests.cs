@@ -50,8 +50,7 @@ public sealed class ThreeNodesTests
         await ProblemAssert.IsAsync(ProblemType.Forming, await server.Client.GetAsync("/v1/cluster"));
         using HttpResponseMessage ready = await server.Client.GetAsync("/readyz?verbose");
         Assert.Equal(503, (int)ready.StatusCode);
-        Assert.StartsWith(
-            "[+]running ok\n[+]data_corruption ok\n[-]serializable_read failed: ", await ready.Content.ReadAsStringAsync());
+        Assert.StartsWith("[+]data_corruption ok\n[-]serializable_read failed: ", await ready.Content.ReadAsStringAsync());
         await ProblemAssert.IsAsync(ProblemType.NotReady, await server.Client.GetAsync("/readyz"));
         Assert.Equal("ok\n", await server.Client.GetStringAsync("/livez"));
         Assert.Contains("{check=\"serializable_read\",impact=\"out-of-service\"} 1\n", await server.Client.GetStringAsync("/metrics"));

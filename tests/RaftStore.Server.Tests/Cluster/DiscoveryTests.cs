@@ -46,6 +46,50 @@ public sealed class DiscoveryTests
     }
 
     [Fact]
+    public async Task Voter_LosesItsDirectoryButKeepsRunning_IsReplacedByASpare()
+    {
+        using DnsResponder dns = new();
+        using TestCluster cluster = new(Launchers.Any, size: 0, "--dead-member-timeout", "5s");
+        int port = Ports.Next();
+        DiscoveringNode[] nodes = [.. Enumerable.Range(1, 4).Select(number => new DiscoveringNode(cluster, $"n{number}", host: number, port, dns, expect: 3))];
+        dns.Show(Name, [.. nodes[..3].Select(node => node.Host)]);
+        Array.ForEach(nodes[..3], node => node.Start());
+        await AllReadyAsync(cluster, nodes[..3]);
+        Directory.Move(Path.Combine(cluster.Directory, "n3"), Path.Combine(cluster.Directory, "away"));
+
+        nodes[3].Start();
+
+        await cluster.HoldsAsync("the spare has a vote", async () => await RoleAsync(nodes[0], "n4") == "voter");
+        Dispose(nodes);
+    }
+
+    [Fact]
+    public async Task Node_ProbedByAMemberOfAnotherCluster_DoesNotJoinThatCluster()
+    {
+        using DnsResponder dns = new();
+        using TestCluster old = await TestCluster.StartAsync(Launchers.Any, 3);
+        old.Nodes[2].Kill();
+
+        // The old members keep asking who is at the address of their missing voter.
+        using TestCluster cluster = new(Launchers.Any, size: 0);
+        DiscoveringNode[] nodes =
+            [.. Enumerable.Range(1, 3).Select(number => new DiscoveringNode(cluster, $"t{number}", host: number, old.Nodes[2].PeerPort, dns, expect: 3))];
+        dns.Show(Name, [.. nodes.Select(node => node.Host)]);
+        nodes[0].Start();
+        await nodes[0].Server.PrintsAsync("found 1 of 3");
+        Assert.Equal(0, await old.Nodes[0].StopAsync());
+        old.Nodes[0].Start();
+        await old.AllReadyAsync();
+        nodes[1].Start();
+        nodes[2].Start();
+
+        await AllReadyAsync(cluster, nodes);
+        Assert.Equal("voter", await RoleAsync(nodes[0], "t1"));
+        Assert.Null(await old.RoleOfAsync("t1"));
+        Dispose(nodes);
+    }
+
+    [Fact]
     public async Task Node_BackAtNewAddresses_TellsTheMembers()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);

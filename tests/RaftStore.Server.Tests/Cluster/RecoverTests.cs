@@ -112,6 +112,28 @@ public sealed class RecoverTests
     }
 
     [Fact]
+    public async Task Log_DirectoryDeleted_SnapshotIsOffered()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1, "--snapshot-log-size", "64KiB");
+        TestNode node = cluster.Nodes[0];
+        await cluster.PutAsync(node, "large", new string('v', 100_000));
+        await Eventually.HoldsAsync("there is a snapshot", () => Directory.GetFiles(Path.Combine(node.DataPath, "snapshots"), "*.snap").Length > 0);
+        await node.StopAsync();
+        Directory.Delete(Path.Combine(node.DataPath, "wal"), recursive: true);
+        await File.WriteAllTextAsync(Path.Combine(node.DataPath, "older-copy"), "");
+
+        using IRunningProgram offer = Launchers.Any.Start(["recover", "--data", node.DataPath]);
+        Assert.Equal(3, await offer.ExitCodeAsync());
+        Assert.Matches(@"(?s)marked as an older copy.*Entries after \d+ may be lost", offer.Output);
+        Assert.DoesNotContain("No acknowledged write is missing", offer.Output);
+        string firstLost = Regex.Match(offer.Output, @"--before-entry (\d+)").Groups[1].Value;
+        Assert.Equal((0, true), await RunAsync("Done. Cluster ", "--data", node.DataPath, "--before-entry", firstLost));
+
+        node.Start();
+        Assert.NotNull((await cluster.GetAsync(node, "large")).Value);
+    }
+
+    [Fact]
     public async Task Arguments_Wrong_ExitWith2Or3()
     {
         string missing = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());

@@ -58,7 +58,8 @@ public sealed class VanishedFilesTests
         Assert.Contains($"saved revision {revision} ", kvctl.Output);
 
         // One node is stopped while it is out of service. The others return without a restart.
-        Assert.Equal(0, await cluster.Nodes[0].StopAsync());
+        Assert.Equal(3, await cluster.Nodes[0].StopAsync());
+        Assert.Contains("stopped while its files were missing", cluster.Nodes[0].Output);
         foreach (TestNode node in cluster.Nodes)
         {
             Directory.Move(node.DataPath + ".away", node.DataPath);

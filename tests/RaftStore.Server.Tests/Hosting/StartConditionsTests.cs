@@ -42,6 +42,41 @@ public sealed class StartConditionsTests : IDisposable
     }
 
     [Fact]
+    public void Volume_ReachedThroughALink_IsJudgedByItsRealPath()
+    {
+        string mountPoint = Directory.CreateDirectory(_directory.PathOf("mnt")).FullName;
+        Directory.CreateSymbolicLink(_directory.PathOf("a volume"), "mnt");
+        Directory.CreateSymbolicLink(_directory.PathOf("mounted"), "/proc");
+        File.WriteAllText(Fstab, $"LABEL=x {mountPoint} ext4 nofail\nproc {_directory.PathOf("mounted")} proc defaults\n");
+
+        Assert.Contains($"the volume {mountPoint} ", Find(Settings));
+        Assert.Null(Find(Settings with { DataPath = "/proc/data" }));
+    }
+
+    [Fact]
+    public void Volume_IsABindMount_IsMountedOnceItShowsItsSource()
+    {
+        string mountPoint = Directory.CreateDirectory(_directory.PathOf("mnt")).FullName;
+        ServerSettings settings = Settings with { DataPath = mountPoint };
+        File.WriteAllText(Fstab, $"/proc {mountPoint} none nofail,bind\n");
+        Assert.NotNull(Find(settings));
+
+        File.WriteAllText(Fstab, $"{mountPoint} {mountPoint} none nofail,bind\n");
+        Assert.Null(Find(settings));
+    }
+
+    [Fact]
+    public void Certificate_KeyIsOfTheOneBefore_IsMissingUntilBothAreRenewed()
+    {
+        using RaftStoreTestCertificates certificates = new();
+        TlsPaths old = certificates.IssueFiles("old", "localhost");
+        TlsPaths renewed = certificates.IssueFiles("renewed", "localhost");
+
+        Assert.Contains("a usable certificate", Find(Settings with { PeerTls = renewed with { Key = old.Key } }));
+        Assert.Null(Find(Settings with { PeerTls = renewed }));
+    }
+
+    [Fact]
     public void Link_ToAVolumeThatComesLate_IsMissingUntilItsTargetExists()
     {
         string target = _directory.PathOf("mnt", "raftstore");
@@ -63,7 +98,7 @@ public sealed class StartConditionsTests : IDisposable
         using ServerProcess node = ServerProcess.Start(
             ["--data", Settings.DataPath, "--listen", address, "--peer-listen", "127.0.0.1:0", "--tls-cert", file, "--tls-key", file]);
 
-        await node.PrintsAsync($"Waiting for the file {file} (--tls-cert)");
+        await node.PrintsAsync($"Waiting for a usable certificate in {file}");
         Assert.False(Directory.Exists(Settings.DataPath));
         File.Move(certificates.NodeFile, file, overwrite: true);
 

@@ -212,6 +212,38 @@ public sealed class ClientTlsTests : IDisposable
         Assert.Same(valid, files.Current);
     }
 
+    [Theory]
+    [InlineData(null)]
+    [InlineData("half a key")]
+    public void Renewal_LeavesNoUsableKey_IsAProblemUntilTheKeyIsBack(string? content)
+    {
+        TlsPaths paths = _ca.IssueFiles("server", "localhost");
+        using TlsFiles files = new(paths, "clients", (_, _) => [], NullLogger.Instance);
+        File.Move(paths.Key, paths.Key + ".old");
+        if (content is not null)
+        {
+            File.WriteAllText(paths.Key, content);
+        }
+
+        files.Reload();
+        Assert.StartsWith("The new certificate for clients was not loaded", files.DescribeProblem(DateTime.UtcNow));
+
+        File.Move(paths.Key + ".old", paths.Key, overwrite: true);
+        files.Reload();
+        Assert.Null(files.DescribeProblem(DateTime.UtcNow));
+    }
+
+    [Fact]
+    public void Certificate_LikelyToBeRefused_IsAProblem()
+    {
+        TlsPaths paths = _ca.IssueFiles("server", "localhost");
+        using TlsFiles faulty = new(paths, "clients", (_, _) => ["names another host"], NullLogger.Instance);
+        using TlsFiles good = new(paths, "clients", (_, _) => [], NullLogger.Instance);
+
+        Assert.Equal("The certificate for clients names another host", faulty.DescribeProblem(DateTime.UtcNow));
+        Assert.Contains("is not valid until", good.DescribeProblem(DateTime.UtcNow.AddYears(-2)));
+    }
+
     [Fact]
     public async Task Status_ShowsWhenTheCertificateExpires()
     {

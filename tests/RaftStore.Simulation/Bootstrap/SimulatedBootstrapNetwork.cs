@@ -38,6 +38,8 @@ internal sealed class SimulatedBootstrapNetwork(SimulatedWorld world, SimulatedB
         }
     }
 
+    public Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs) => throw new NotSupportedException("No simulated member runs with --join.");
+
     public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs)
         => Task.FromResult<IBootstrapConnection>(new Connection(discovery!, host, address));
 

@@ -60,6 +60,12 @@ internal sealed class DeploymentInvariants(DeployedCluster cluster)
     /// left.</summary>
     public void AfterIteration(DeployedNode node)
     {
+        // Clones, swapped addresses and new machines all belong to the one cluster.
+        if (Exclusion is null && node.Process?.ForeignNodes.Nodes is [var foreign, ..])
+        {
+            SimAssert.That(false, $"{node} takes {foreign.Name} at {foreign.Address} for a node of another cluster");
+        }
+
         if (!_rolledBack.TryGetValue(node.Machine, out LostState lost))
         {
             return;

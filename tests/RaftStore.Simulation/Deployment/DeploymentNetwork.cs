@@ -23,6 +23,8 @@ internal sealed class DeploymentNetwork(DeployedCluster cluster, NodeProcess cal
     public async Task<PeerProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs) => await ReachAsync(address, timeoutMs) is { } asked
         ? new PeerProbeResult(ProbeResponse.Parse(asked.Welcome(HandshakeRules.CreateProbe(asker), caller.Node)), "") : new PeerProbeResult(null, NoResponse);
 
+    public Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs) => throw new NotSupportedException("No simulated member runs with --join.");
+
     public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) =>
         Task.FromResult<IBootstrapConnection>(new Connection(this, caller.Node, address));
 

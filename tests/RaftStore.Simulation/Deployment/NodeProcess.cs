@@ -30,6 +30,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     private DataDirectory? _directory;
     private Bootstrapper? _bootstrapper;
     private StartedNode? _started;
+    private ForeignNodeFinder? _foreignNodes;
 
     public NodeProcess(DeployedCluster cluster, DeployedNode node)
         : this(cluster, node, SettingsOf(cluster, node), new ProcessClock(cluster.World, node.Machine))
@@ -66,6 +67,8 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     /// <summary>Never cancelled, because a simulated process ends without warning.</summary>
     public override CancellationToken Stopping => CancellationToken.None;
 
+    public override ForeignNodes ForeignNodes => _foreignNodes?.Found ?? ForeignNodes.None;
+
     protected override StartedNode? Started => _started;
 
     /// <summary>Opens the data directory, and runs the node or looks for its cluster.</summary>
@@ -77,11 +80,11 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
             OlderCopyGuard.Check(_directory, _settings);
             PeerNetwork peers = new(Limits, new PeerSockets(new PeerCounterCollector()), this) { Incarnation = Incarnation };
             Configuration initialMembers = InitialCluster.Create(_settings.InitialMembers.Select(member => (member.Name, member.PeerAddress)));
-            _bootstrapper = new Bootstrapper(
-                _settings, _directory, _directory.Identity, initialMembers, new(_network, peers, Time, _random.NextBits, Fail), this, Run);
+            BootstrapEnvironment environment = new(_network, peers, Time, _random.NextBits, Fail);
+            _bootstrapper = new Bootstrapper(_settings, _directory, _directory.Identity, initialMembers, environment, this, formed => Run(formed, environment));
             if (_directory.Identity is { State: BootstrapPhase.Formed } identity)
             {
-                Run(identity);
+                Run(identity, environment);
             }
 
             if (!_clock.HasEnded)
@@ -200,7 +203,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         }
     }
 
-    private void Run(NodeIdentity identity)
+    private void Run(NodeIdentity identity, BootstrapEnvironment environment)
     {
         // The machine locks the directory itself.
         _directory!.Dispose();
@@ -215,6 +218,8 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         _bootstrapper!.BecameMember(identity.Cluster, identity.Node, () => Transport!.Members);
         Start(Transport!.RunAsync);
         Start(new AddressPublisher(StartedReplica, Clock, Transport.Self, ProbeAsync, this).RunAsync);
+        _foreignNodes = new ForeignNodeFinder(_settings, Transport.Self, () => Transport.Members, Transport.HasConnectionFrom, environment);
+        Start(() => _foreignNodes.RunAsync(Stopping));
     }
 
     /// <summary>Its timers stand still while the process is paused, and never fire after it has ended.</summary>

@@ -62,6 +62,8 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) => _links.GetValueOrDefault(to)?.Outgoing is { } connection
         && (connection.IsClosed || _cluster.World.Network.Send(Node.Key, connection.To.Key, channel, frame));
 
+    public bool HasConnectionFrom(NodeId peer) => _links.GetValueOrDefault(peer)?.Incoming is not null;
+
     /// <summary>Passes on a frame from a machine, if its connection is still open here.</summary>
     public void Receive(NodeId machine, PeerChannel channel, byte[] frame)
     {

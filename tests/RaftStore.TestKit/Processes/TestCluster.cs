@@ -46,6 +46,9 @@ public sealed class TestCluster : IDisposable
     /// <summary>The part of a connection string that makes a client the user root of a secured cluster.</summary>
     public string RootLogin => $"CaFile={Certificates!.CaFile};User=root;Password=secret";
 
+    /// <summary>The path of root's certificate and its key, without <c>.crt</c> and <c>.key</c>; null if the cluster is not secured.</summary>
+    public string? RootFiles => field ??= WriteRootFiles();
+
     public ILauncher Launcher { get; }
 
     public string Directory { get; }
@@ -260,6 +263,20 @@ public sealed class TestCluster : IDisposable
 
     /// <summary>Whether a membership change failed only because of an election, or because a voter responded late.</summary>
     private static bool IsTransient(int status, string body) => status is 503 or 504 || body.Contains("too few voters would respond");
+
+    private string? WriteRootFiles()
+    {
+        if (Certificates is null)
+        {
+            return null;
+        }
+
+        string path = Path.Combine(Directory, "root");
+        (string certificate, string key) = Certificates.Issue("root");
+        File.WriteAllText($"{path}.crt", certificate);
+        File.WriteAllText($"{path}.key", key);
+        return path;
+    }
 
     private static string Tail(string output) => output.Length <= 6000 ? output : string.Concat("…", output.AsSpan(output.Length - 6000));
 }

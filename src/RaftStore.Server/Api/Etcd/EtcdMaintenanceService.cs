@@ -8,13 +8,14 @@ using RaftStore.Node;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
 using RaftStore.Services.Fairness;
+using RaftStore.Services.Health;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Maintenance</c>. Responses describe only the node that handles the call.</summary>
-internal sealed class EtcdMaintenanceService(NodeService node, KvService store, MemberService members, ServerSettings settings)
+internal sealed class EtcdMaintenanceService(NodeService node, KvService store, MemberService members, HealthService health, ServerSettings settings)
 {
     /// <summary>The cluster version reported to clients. As in etcd, the cluster version's patch number is 0.</summary>
     public string ClusterVersion { get; } = $"{settings.EtcdVersion.ToString(2)}.0";
@@ -146,7 +147,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     /// <summary>Responds to <c>grpc.health.v1.Health</c>.</summary>
     public Task<HealthCheckResponse> CheckHealthAsync(EtcdCall call, HealthCheckRequest request) => Task.FromResult(new HealthCheckResponse
     {
-        Status = node.StatusOrNull?.IsLeaderless == false && node.ReadReplicaProblem is null ? ServingStatus.Serving : ServingStatus.NotServing,
+        Status = health.IsInService() ? ServingStatus.Serving : ServingStatus.NotServing,
     });
 
     private async Task<bool> IsReadOnlyAsync(EtcdCall call)

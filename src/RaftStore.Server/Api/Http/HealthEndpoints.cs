@@ -64,6 +64,11 @@ internal sealed class HealthEndpoints(NodeService node, HealthService health, Au
             {
                 report.Append($"[!]{check.Name} {check.Impact}: {text}\n");
             }
+            else if (!isReady && check.Find() is null)
+            {
+                // Only the probe's own read has failed, so the check's remedy would mislead.
+                report.Append($"[-]{check.Name} failed: See the check above.\n");
+            }
             else if (isVerbose)
             {
                 report.Append($"[-]{check.Name} failed: {text}\n");

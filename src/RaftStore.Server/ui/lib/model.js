@@ -35,7 +35,8 @@ function describeMember(member, { cluster, earlierCommitIndex }, hasLeader) {
   // Under load, a member always lacks the newest few entries. It lags only if it lacks entries that were committed a second ago.
   const position = member.lastContactMs == null ? status?.appliedIndex : Math.min(member.matchIndex, member.appliedIndex);
   const isBehind = hasLeader && position < earlierCommitIndex;
-  const described = { ...member, isVoter, isHidden, role, isBehind };
+  const isOutOfService = status?.problems?.[0]?.impact === 'out-of-service';
+  const described = { ...member, isVoter, isHidden, role, isBehind, isOutOfService };
   const [health, tone] = healthOf(described, hasLeader);
 
   // A member that is down does not catch up, so its lag would mislead.
@@ -46,13 +47,17 @@ function describeMember(member, { cluster, earlierCommitIndex }, hasLeader) {
 const toneOf = problem => problem.impact === 'warning' ? 'warn' : 'bad';
 
 /** A word or two, and their tone: what only others can see, or else the member's gravest failing check. */
-function healthOf({ status, healthy, isBehind, isHidden }, hasLeader) {
+function healthOf({ status, error, healthy, isBehind, isHidden, isOutOfService }, hasLeader) {
   if (status?.phase && status.phase !== 'running') return [status.phase, status.phase === 'quarantined' ? 'bad' : 'warn'];
   if (!healthy && isHidden && !hasLeader) return ['unknown', 'warn'];
   if (!healthy && !status) return ['down', 'bad'];
+
+  // A lost quorum is the usual result of being cut off, which says more.
+  const problem = status?.problems?.[0];
+  if (isOutOfService && problem.check !== 'linearizable_read') return [problem.check, 'bad'];
   if (!healthy) return hasLeader ? ['cut off', 'bad'] : ['no leader', 'warn'];
   if (isBehind) return ['lagging', 'warn'];
-  const problem = status?.problems?.[0];
+  if (error && !isHidden) return ['unknown', 'warn'];
   return problem ? [problem.check, toneOf(problem)] : ['healthy', 'good'];
 }
 
@@ -91,6 +96,7 @@ function findAlarms(members, leader, links, { self }) {
     raise(health === 'down' && (leader || error), readReplica ? 'warn' : 'bad', `${name} is down`,
       leader ? `${silence} Check its process and the network.` : error?.message);
     raise(health === 'cut off', readReplica ? 'warn' : 'bad', `${name} is cut off`, `${silence} Its process runs, so check the network.`);
+    raise(health === 'unknown' && leader, 'warn', `The health checks of ${name} cannot be read`, error?.message);
     raise(health === 'lagging', 'warn', `${name} lags by ${count(lag, 'entry', 'entries')}`, 'Check its disk and its network.');
   }
   for (const { problem, names } of groupProblems(members)) {

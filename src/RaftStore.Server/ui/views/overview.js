@@ -32,7 +32,7 @@ const Leader = ({ leader, election, term }) => html`
 function Quorum({ members, leader }) {
   const voters = members.filter(member => member.isVoter);
   if (!leader && voters.some(member => member.isHidden)) return html`<${Tile} label="Voters" value="Unknown" tone="bad">This node has no quorum<//>`;
-  const up = voters.filter(member => leader ? member.healthy : member.status).length;
+  const up = voters.filter(member => leader ? member.healthy && !member.isOutOfService : member.status).length;
   const spare = up - Math.floor(voters.length / 2) - 1;
   return html`
     <${Tile} label="Voters" value="${up} of ${voters.length} ${leader ? 'healthy' : 'running'}" tone=${!leader ? 'bad' : up < voters.length && 'warn'}>

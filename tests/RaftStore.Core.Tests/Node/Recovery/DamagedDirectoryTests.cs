@@ -69,6 +69,27 @@ public sealed class DamagedDirectoryTests
     }
 
     [Theory]
+    [InlineData("hardstate", false, true)]
+    [InlineData("hardstate", true, true)]
+    [InlineData("durable", false, false)]
+    [InlineData("durable", true, false)]
+    public void SmallFile_MissingOrZeroed_GivesEveryEntry(string name, bool isZeroed, bool isEndKnown)
+    {
+        Write(20);
+        if (isZeroed)
+        {
+            _disk.Damage($"data/wal/{name}", 0, new byte[DoubleBufferedFile.SlotBytes]);
+            _disk.Damage($"data/wal/{name}", DoubleBufferedFile.SlotStrideBytes, new byte[DoubleBufferedFile.SlotBytes]);
+        }
+        else
+        {
+            _disk.Delete($"data/wal/{name}");
+        }
+
+        Assert.Equal(isEndKnown, AssertState(LastIndex).Damage!.IsEndKnown);
+    }
+
+    [Theory]
     [InlineData(0, 10)] // its header, with only the log
     [InlineData(0, 600)] // its content
     [InlineData(20, 10)]
@@ -99,7 +120,7 @@ public sealed class DamagedDirectoryTests
 
     private QuorumLossRecovery AssertState(int last)
     {
-        using DataDirectory directory = DataDirectory.Open(_disk, "data");
+        using DataDirectory directory = DataDirectory.Open(_disk, "data", requiresLog: false);
         int operations = _disk.Journal.Count;
 
         QuorumLossRecovery state = QuorumLossRecovery.Read(_disk, directory);

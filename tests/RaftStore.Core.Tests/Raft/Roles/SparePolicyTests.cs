@@ -180,12 +180,7 @@ public sealed class SparePolicyTests
     [Fact]
     public void Spare_InAnotherVotersZone_LeavesThePlaceToOneInTheRightZone()
     {
-        Start(3);
-        foreach (NodeId voter in Members.VoterIds)
-        {
-            Change(new MemberUpdate(voter, null, null, null) { Placement = new Placement($"z{voter}") });
-        }
-
+        StartInThreeZones();
         TestMember dead = Follower();
         NodeId misplaced = Add(Spare("misplaced") with { Placement = new Placement($"z{Leader.Id}") });
         _cluster.Crash(dead);
@@ -194,6 +189,38 @@ public sealed class SparePolicyTests
 
         AssertReplaced(dead, Add(Spare("s") with { Placement = new Placement($"z{dead.Id}") }), voters: 3);
         Assert.Equal(SpareWait.Vacancy, WaitOf(misplaced));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Spare_WithTheAddressOfOneOfTwoDeadVoters_ReplacesThatOne(bool isSecond)
+    {
+        Start(5);
+        TestMember first = Follower();
+        _cluster.Crash(first);
+        TestMember second = Follower();
+        _cluster.Crash(second);
+        _cluster.Run(GraceMs + SlackMs);
+        TestMember gone = isSecond ? second : first;
+
+        NodeId spare = Add(Spare("s") with { PeerAddress = Members.Find(gone.Id)!.PeerAddress });
+
+        AssertReplaced(gone, spare, voters: 5);
+    }
+
+    [Fact]
+    public void Vacancies_InThreeZones_GiveNoZoneAMajority()
+    {
+        StartInThreeZones();
+        Add(Spare("first") with { Placement = new Placement("z1") });
+        NodeId crowding = Add(Spare("second") with { Placement = new Placement("z1") });
+
+        Change(new WantedVotersChange(5));
+        Assert.Equal(SpareWait.Zone, WaitOf(crowding));
+        Add(Spare("third") with { Placement = new Placement("z2") });
+
+        Assert.Equal(["z1", "z1", "z2", "z2", "z3"], Members.Voters.Select(voter => voter.Zone).Order());
     }
 
     [Fact]
@@ -264,6 +291,15 @@ public sealed class SparePolicyTests
         RaftOptions options = new() { Id = N1, Seed = 1, DeadMemberTimeoutMs = GraceMs };
         _cluster = new InMemoryCluster(voters, seed: 1, options) { MeasuresRoundTrips = true, AllowsDroppedMessages = true };
         _cluster.WaitForLeader();
+    }
+
+    private void StartInThreeZones()
+    {
+        Start(3);
+        foreach (NodeId voter in Members.VoterIds)
+        {
+            Change(new MemberUpdate(voter, null, null, null) { Placement = new Placement($"z{voter}") });
+        }
     }
 
     private TestMember Follower() => _cluster.Members.First(member => member.IsUp && member != Leader && Members.IsVoter(member.Id));

@@ -153,6 +153,38 @@ public sealed class GuardedFileSystemTests
     }
 
     [Fact]
+    public void Check_CopyTookTheDirectorysPlace_KeepsTheNextProcessFromUsingIt()
+    {
+        Owner node = new();
+        object copy = node.Disk.Clone().Exchange("data", replacement: null)!;
+        node.Write(new HardState(1, N2));
+        object own = node.Disk.Exchange("data", copy)!;
+
+        Assert.False(node.Files.Check());
+
+        Assert.Null(Recover(node.Disk.CopyDurable()));
+        node.Disk.Exchange("data", own);
+        Assert.True(node.Files.Check());
+        Assert.Equal(node.Promised, Recover(node.Disk.CopyDurable()));
+    }
+
+    [Fact]
+    public void Check_OlderLogWasPutBack_SetsItsPurgedSegmentsAside()
+    {
+        Owner node = new();
+        object older = node.Disk.Clone().Exchange("data/wal", replacement: null)!;
+        node.Write(new HardState(1, N2));
+        SnapshotStoreTests.Write(node.Snapshots, SnapshotStoreTests.Metadata(4, 1), [1]);
+        node.Log.Purge(4);
+        node.Disk.Exchange("data/wal", older);
+
+        Assert.True(node.Files.Check());
+
+        Assert.Contains("data/wal/0000000000000001.wal.foreign", node.Disk.Paths);
+        Assert.Equal(node.Promised, Recover(node.Disk.CopyDurable()));
+    }
+
+    [Fact]
     public void Operation_DirectoryIsAway_WaitsUntilItIsBack()
     {
         Owner node = new();

@@ -13,6 +13,18 @@ public sealed class ImportCommandTests
         """;
 
     [Fact]
+    public async Task Export_Dash_IsNoPrefix()
+    {
+        using var all = new ScriptedServer(Reply.Lines());
+        using var dash = new ScriptedServer(Reply.Lines());
+
+        await Shell.RunAsync(all, "export");
+        await Shell.RunAsync(dash, "export", "-");
+
+        Assert.Equal(Assert.Single(all.Requests).Target, Assert.Single(dash.Requests).Target);
+    }
+
+    [Fact]
     public async Task Export_Items_AreLinesThatImportReads()
     {
         using var source = new ScriptedServer(Reply.Lines(
