@@ -83,8 +83,15 @@ public sealed class DataDirectory : IDisposable
         }
         catch (StorageIoException failure) when (Array.IndexOf(BadPathErrnos, failure.Errno) >= 0)
         {
-            throw new DataDirectoryException(path, -1, failure.Errno is Errno.AlreadyExists or Errno.NotDirectory && FindBlockingFile(files, path) is { } file
-                ? $"{(file == path ? "it" : file)} is a file, not a directory" : $"{failure.Message}. Choose a directory that this user can read and write");
+            if (failure.Errno is Errno.AlreadyExists or Errno.NotDirectory && FindBlockingFile(files, path) is { } file)
+            {
+                throw new DataDirectoryException(path, -1, $"{(file == path ? "it" : file)} is a file, not a directory");
+            }
+
+            throw new DataDirectoryException(path, -1, $"{failure.Message}. Mount its volume, or choose a directory that this user can read and write")
+            {
+                IsInaccessible = true,
+            };
         }
     }
 

@@ -16,7 +16,7 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
     /// <summary>The data directory cannot be used.</summary>
     public const int DataDirectory = 3;
 
-    /// <summary>A write or a sync to disk failed.</summary>
+    /// <summary>A write or a sync to disk failed, or the data directory cannot be written. systemd starts the node again.</summary>
     public const int LogWrite = 4;
 
     /// <summary>A safety invariant was violated, a log entry could not be applied, or memory ran out.</summary>
@@ -32,6 +32,7 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
             LogWrite,
             $"{io.Message}. No acknowledged write is lost. Check the disk (dmesg, smartctl), then start the node again: it recovers, or says what is "
                 + $"damaged."),
+        DataDirectoryException { IsInaccessible: true } directory => new NodeFailure(LogWrite, directory.Message),
         DataDirectoryException directory => new NodeFailure(DataDirectory, directory.Message),
         RaftInvariantException broken => new NodeFailure(
             Invariant,

@@ -441,9 +441,10 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 ReportOlderCopy(identity);
             }
         }
-        catch (Exception secondary) when (secondary is OutOfMemoryException or AggregateException)
+        catch (Exception secondary) when (secondary is OutOfMemoryException or AggregateException or ObjectDisposedException)
         {
-            // _onFatal must run even if the cleanup above fails. Token cancellation and loggers wrap callback exceptions in an AggregateException.
+            // _onFatal must run even if the cleanup above fails, as it does once the node is closed. Token cancellation and loggers wrap callback exceptions
+            // in an AggregateException.
         }
 
         _onFatal(failure);
@@ -483,15 +484,16 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 return;
             }
 
+            if (Running is not null && _directory!.Guard().Loss is { } loss)
+            {
+                Fail(new DataDirectoryException(loss.Path, -1, $"the node has stopped while its files were missing: {loss.Obstacle}",
+                    "Start it again only with its own directory back in place. See 'Files have vanished' in docs/troubleshooting.md"));
+            }
+
             Close();
         }
 
-        if (Running is not null && _directory!.Guard().Loss is { } loss)
-        {
-            Fail(new DataDirectoryException(loss.Path, -1, $"the node has stopped while its files were missing: {loss.Obstacle}",
-                "Start it again only with its own directory back in place. See 'Files have vanished' in docs/troubleshooting.md"));
-        }
-        else if (Running is not null)
+        if (Running is not null)
         {
             NodeLog.Stopped(_log, (long)Stopwatch.GetElapsedTime(started).TotalMilliseconds);
         }

@@ -53,7 +53,8 @@ internal sealed class HealthService(
         new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
         new("audit_log", Warning, FindAuditFailure, "Check its path, its permissions, and its disk or its reader. The node resumes by itself."),
         new("backups", Warning, FindFailingBackups,
-            "Check that the target is reachable and has space, and that the credentials are valid. Meanwhile, run kvctl snapshot save."),
+            "Check that the target is reachable and has space, that the credentials are valid, and that --backup-rate lets a backup finish within "
+            + "--backup-interval. Meanwhile, run kvctl snapshot save."),
         new("certificates", Warning, FindBadCertificate,
             "Replace the files, which the node reloads without a restart. For a CA, see 'Change the CA' in docs/tls.md."),
         new("node_user", Warning, FindMissingNodeUser,
@@ -241,7 +242,7 @@ internal sealed class HealthService(
         }
 
         TimeSpan age = Now - (backups.LastSuccess ?? _startTime);
-        return age.TotalMilliseconds > (2.0 * settings.BackupIntervalMs) + backups.PollMs ? new("No backup has succeeded for two intervals") : null;
+        return age.TotalMilliseconds > (2.0 * settings.BackupIntervalMs) + backups.PollMs ? new("There is no backup from the last two intervals") : null;
     }
 
     /// <summary>A node needs its user only once it has lost its disk, which is a bad moment to find out.</summary>

@@ -64,6 +64,9 @@ public sealed class DataDirectoryException : StorageException
     /// <summary>True if data in the log or in a snapshot is corrupt or missing. False if the data may be intact, as in a newer format.</summary>
     public bool IsDamage { get; init; }
 
+    /// <summary>True if the directory cannot be created, read or written, as before its volume is mounted. That may pass, so the exit code is 4.</summary>
+    public bool IsInaccessible { get; init; }
+
     /// <summary>The message without the path and the offset.</summary>
     public string Reason { get; }
 

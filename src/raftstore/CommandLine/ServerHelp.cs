@@ -25,7 +25,7 @@ internal static class ServerHelp
         ("0", "Stopped normally, or removed from the cluster."),
         ("2", "A setting is invalid, or a port is in use."),
         ("3", "The data directory was refused."),
-        ("4", "A write to disk failed."),
+        ("4", "A write to disk failed, or the data directory is not writable."),
         ("5", "Out of memory, or a broken invariant."),
     ];
 

@@ -83,7 +83,7 @@ public sealed class BrowserTests
         await Expect(browser.Button("Heal")).ToHaveCountAsync(0);
         followers[1].Kill();
         await cluster.PutAsync(followers[0], "missed", "1");
-        await Expect(browser.Card("Replication")).ToContainTextAsync(new Regex($@"{followers[1].Name} is \d+ entr(y|ies) behind"));
+        await Expect(browser.Card("Replication")).ToContainTextAsync($"{followers[1].Name} is down");
         await Expect(browser.Page.GetByLabel(new Regex(": cut$"))).ToHaveCountAsync(2);
         await browser.CheckLooksAsync("cluster");
     }

@@ -14,13 +14,14 @@ public sealed class HealthyLoadTests(ITestOutputHelper output)
     {
         Requires.Programs("prometheus");
         using TempDirectory backups = new();
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(3, "--backup-to", backups.PathOf("backups"), "--backup-interval", "1m");
+        using TestCluster cluster = await TestCluster.StartSecuredAsync(
+            3, "--backup-to", backups.PathOf("backups"), "--backup-interval", "5m", "--snapshot-log-size", "32MiB");
         await RestartWithAuditLogsAsync(cluster);
         using Prometheus prometheus = new(cluster);
         await prometheus.ReturnsDataAsync("count(raftstore_raft_has_leader == 1) == 3");
 
-        // The values are large, so that the nodes take snapshots and recycle their segments.
-        string value = new('x', 16_000);
+        // In an hour, the nodes take snapshots and recycle their segments, but a backup still fits into its interval.
+        string value = new('x', 4000);
         int rounds = 0;
         Stopwatch elapsed = Stopwatch.StartNew();
         using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(50));

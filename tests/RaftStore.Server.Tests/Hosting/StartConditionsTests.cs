@@ -105,5 +105,15 @@ public sealed class StartConditionsTests : IDisposable
         await Eventually.HoldsAsync("the node is ready", client.IsReadyAsync, () => node.Output);
     }
 
+    // Nobody can create a directory in /proc. The unit restarts a node after exit code 4, but not after 3.
+    [Fact]
+    public async Task Program_MountPointIsNotWritable_ExitsSoThatSystemdTriesAgain()
+    {
+        using IRunningProgram node = Launchers.Any.Start(["--data", "/proc/raftstore", "--listen", "http://127.0.0.1:0", "--peer-listen", "127.0.0.1:0"]);
+
+        Assert.Equal(4, await node.ExitCodeAsync());
+        Assert.Contains("Mount its volume", node.Output);
+    }
+
     private string? Find(ServerSettings settings) => StartConditions.FindMissing(settings, Fstab);
 }
