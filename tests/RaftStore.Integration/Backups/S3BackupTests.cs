@@ -159,8 +159,8 @@ public sealed class S3BackupTests : IDisposable
 
         s3.Signal(fault == "hangs" ? Signals.Stop : Signals.Kill);
         long last = await PutUntilEveryNodeFailsAsync(cluster, client);
-        Assert.Contains("backups are failing on n1, n2, n3",
-            await Programs.RunAsync([.. Programs.Kvctl, "status", "--endpoints", cluster.Nodes[0].ClientAddress]));
+        string table = await Programs.RunAsync([.. Programs.Kvctl, "status", "--endpoints", cluster.Nodes[0].ClientAddress]);
+        Assert.Equal(3, table.Split('\n').Count(line => line.Contains("warning: backups")));
         if (fault == "hangs")
         {
             s3.Signal(Signals.Continue);
