@@ -64,6 +64,8 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
     [InlineData("/v1/kv/t/0")]
     public async Task Responses_Unread_AreChargedWithAllTheirBytesUntilRead(string target)
     {
+        // The connection that wrote the keys may still be charged.
+        await IsReleasedAsync();
         using RawHttp2 client = new(_server.BaseAddress);
         await SendAsync(client, 20, () => new(HttpMethod.Get, new Uri(_server.BaseAddress, target)));
         await client.ReadUntilAsync(() => client.UnansweredStreams == 0);
