@@ -59,7 +59,6 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("/livez")]
     [InlineData("/metrics")]
     [InlineData("/v1/kv/t/0")]
     public async Task Responses_Unread_AreChargedWithAllTheirBytesUntilRead(string target)
@@ -77,6 +76,26 @@ public sealed class UnreadStreamsTests : IAsyncLifetime
         long heldBytes = client.BodyBytes + (20 * StreamBytes);
         Assert.InRange(chargedBytes, heldBytes, 3 * heldBytes);
         await Eventually.HoldsAsync("only Kestrel's pool is left", () => ChargedBytes <= ConnectionMemory.StepBytes);
+        Assert.False(client.IsClosed);
+    }
+
+    [Fact]
+    public async Task ShortResponses_Unread_StayChargedAfterTheirHandlers()
+    {
+        // With this many streams, the rounding of permits and Kestrel's pool cannot make up for a missing charge.
+        const int Streams = 400;
+        const int BufferBytes = 4 << 10;
+        Budget.SendBuffers.Resize(64 << 20);
+        using RawHttp2 client = new(_server.BaseAddress);
+
+        await SendAsync(client, Streams, () => new(HttpMethod.Get, new Uri(_server.BaseAddress, "/livez")));
+        string completed = $"raftstore_http_requests_total{{route=\"livez\",method=\"GET\",status=\"200\"}} {Streams}";
+        await Eventually.HoldsAsync("all handlers have returned", () => _server.HasMetricAsync(completed));
+
+        Assert.InRange(Budget.SendBuffers.UsedBytes, Streams * (StreamBytes + BufferBytes), long.MaxValue);
+        await client.OpenWindowsAsync();
+        await client.ReadUntilAsync(() => client.OpenStreams == 0);
+        await IsReleasedAsync();
         Assert.False(client.IsClosed);
     }
 
