@@ -6,8 +6,8 @@
 #   scripts/golden.sh
 #
 # It replaces the archive in tests/RaftStore.Server.Tests/Cluster/Golden, and
-# needs curl. It refuses to record a version twice. PORT=N uses the ports N and
-# N+1; the default is 7490.
+# needs curl and openssl. It refuses to record a version twice. PORT=N uses the
+# ports N and N+1; the default is 7490.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 answer_help "$@"
@@ -25,7 +25,7 @@ trap '[[ -z $pid ]] || kill "$pid"; rm -rf "$work"' EXIT
 
 start() {
   "$REPO/scripts/raftstore" --data "$work/data" --listen "$url" --peer-listen "127.0.0.1:$((port + 1))" \
-    --zone golden --leader-priority 1 "$@" >>"$work/log" 2>&1 &
+    --zone golden --leader-priority 1 --data-key-file "$work/key" "$@" >>"$work/log" 2>&1 &
   pid=$!
   curl -fsS --retry 300 --retry-delay 1 --retry-all-errors -o /dev/null "$url/readyz" 2>/dev/null || die 1 "The node did not start: $(<"$work/log")"
 }
@@ -125,6 +125,11 @@ round() {
   call ada POST '/v1/auth/login#[1-1001]' '{"user":"ada","password":"secret"}'
   call root POST /v1/auth/tokens '{"name":"machine'"$1"'","roles":["ada"]}'
 
+  # An issuer, and a write with its token.
+  call root POST /v1/auth/access '{"access":{"issuers":[{"name":"local","issuer":"local","audiences":["raftstore"],
+    "jwks":'"$(jwks_of "$work/issuer.key")"',"rules":[{"claims":{"/sub":"job'"$1"'"},"user":"ada"}]}]}}'
+  curl -fsS -X PUT -H "Authorization: Bearer $(sign_jwt "$work/issuer.key" "job$1")" -d value "$url/v1/kv/ada/jwt/$1"
+
   # A revert that restores, deletes and leaves a key, by an account that is then deleted.
   call root PUT "/v1/auth/users/former$1" '{"password":"secret","roles":["ada"]}'
   revision=$(call ada PUT "/v1/kv/ada/undo/$1/old" value | field revision)
@@ -141,6 +146,8 @@ round() {
 
 # The first round ends up in a snapshot, the second one only in the log and in the archived changes.
 {
+  printf '%064d\n' 0 >"$work/key"
+  openssl genrsa -out "$work/issuer.key" 2048
   start --snapshot-log-size 64KiB
   until call "" GET /v1/status | grep -q '"rulesVersion"'; do sleep 0.2; done
   archive=$folder/rules-$(call "" GET /v1/status | field rulesVersion).tar.gz
@@ -152,7 +159,6 @@ round() {
   round 1
   until compgen -G "$work/data/snapshots/*.snap"; do call root PUT /v1/kv/filler "$(printf '%08000d' 0)"; done
   stop
-  printf '%064d\n' 0 >"$work/key"
   start --backup-to "$work/target" --backup-key-file "$work/key"
   until call root GET /v1/backups | grep -q '"lastSuccess"'; do sleep 0.2; done
   call root POST /v1/leases '{"ttl":"87600h","id":"-9223372036854775808"}'

@@ -31,6 +31,8 @@
 #   Hostile       hostile clients against three nearly full nodes in cgroups of
 #                 512 MiB, for HOSTILE_SECONDS=N (1800); needs root, the native
 #                 build and an idle machine, so it runs only if named
+#   Issuers       the tokens of kube-apiserver, Vault and oidc-provider, while
+#                 their keys rotate; single sign-on in Chromium
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager;
 #                 objects and users move from etcd and back in snapshot files
 #   Packages      packs the libraries, builds programs from the packages alone,
@@ -76,6 +78,7 @@ Failover      default  anyone  test_suite
 Fleet         named    anyone  need_native test_suite
 Helm          default  root    need_etcd need_kubernetes need_helm need_pod_tools test_suite
 Hostile       named    root    need_native test_suite
+Issuers       default  anyone  need_etcd need_kubernetes need_vault need_oidc_provider need_chromium test_suite
 Kubernetes    default  anyone  need_etcd need_kubernetes test_suite
 Monitoring    default  anyone  need_prometheus test_suite
 Packages      default  anyone  need_nuget_packages test_suite
@@ -160,6 +163,12 @@ need_vault() { from_conda vault 'vault consul' vault=2.0.1 consul=1.7.3; }
 need_chromium() { has chromium || require_packages chromium fonts-inter; }
 need_pod_tools() { from_debian ip:iproute2 nft:nftables curl:curl openssl:openssl nginx:nginx haproxy:haproxy; }
 need_wirefilter() { from_debian ip:iproute2 nft:nftables wirefilter:vde2; }
+
+need_oidc_provider() {
+  from_debian node:nodejs npm:npm
+  export OIDC_PROVIDER=$tools/oidc/node_modules/oidc-provider/lib/index.js
+  [[ -f $OIDC_PROVIDER ]] || npm install --silent --no-save --prefix "$tools/oidc" oidc-provider@9.13.3
+}
 
 # Most extended tests need none of these programs, so those that cannot be installed here are left out.
 need_extended_tools() {

@@ -273,3 +273,19 @@ exec_product() {
   require_dotnet
   KVCTL_CHECKOUT=$REPO exec dotnet "$(current_build)/$1/$1.dll" "${@:2}"
 }
+
+base64url() { openssl base64 -A | tr '+/' '-_' | tr -d =; }
+
+# jwks_of KEY: prints the public part of an RSA key file as a JSON Web Key Set.
+jwks_of() {
+  local escaped
+  escaped=$(openssl rsa -in "$1" -noout -modulus | sed 's/.*=//; s/../\\x&/g')
+  printf '{"keys":[{"kty":"RSA","e":"AQAB","n":"%s"}]}' "$(printf '%b' "$escaped" | base64url)"
+}
+
+# sign_jwt KEY SUBJECT [CLAIMS]: prints a JWT of the issuer "local" for the audience "raftstore". CLAIMS begins with a comma.
+sign_jwt() {
+  local signed
+  signed=$(printf '{"alg":"RS256"}' | base64url).$(printf '{"iss":"local","aud":"raftstore","sub":"%s","exp":9999999999%s}' "$2" "${3:-}" | base64url)
+  printf '%s.%s' "$signed" "$(printf %s "$signed" | openssl dgst -sha256 -sign "$1" | base64url)"
+}

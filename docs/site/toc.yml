@@ -8,6 +8,8 @@ items:
   - { name: Run a local cluster, href: ../local-cluster.md }
   - { name: Three nodes with TLS, href: ../tls.md }
   - { name: "Users, roles and tokens", href: ../users.md }
+  - { name: Log in without a password, href: ../issuers.md }
+  - { name: Encrypt the disks, href: ../encryption.md }
   - { name: Install on Debian, href: ../install.md }
   - { name: Run on Kubernetes, href: ../kubernetes.md }
   - { name: Enlarge the volumes on Kubernetes, href: ../kubernetes-volumes.md }

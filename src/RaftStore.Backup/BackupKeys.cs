@@ -1,8 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
-using System.Text.RegularExpressions;
-using System.Text.Unicode;
+using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Backup;
 
@@ -17,9 +16,9 @@ namespace RaftStore.Backup;
 /// nonce  u64 number of the chunk from 0, little-endian | 3 zero bytes | 1 for the last chunk, else 0
 /// </code>
 /// </remarks>
-public sealed partial class BackupKeys
+public sealed class BackupKeys
 {
-    private const int KeyBytes = 32, SaltBytes = 32, HeaderBytes = 8 + SaltBytes, ChunkBytes = 64 << 10, TagBytes = 16, MaxFileBytes = 64 << 10;
+    private const int KeyBytes = 32, SaltBytes = 32, HeaderBytes = 8 + SaltBytes, ChunkBytes = 64 << 10, TagBytes = 16;
 
     // The first secret encrypts.
     private readonly Secret[] _secrets;
@@ -31,41 +30,18 @@ public sealed partial class BackupKeys
 
     private static ReadOnlySpan<byte> Magic => "RSBKENC1"u8;
 
-    [GeneratedRegex(@"^(?:[0-9a-fA-F]{64,}|[0-9a-zA-Z+/]{43}=)\z")]
-    private static partial Regex KeyFormat { get; }
-
-    /// <summary>Reads a key file: text with one key per line and comment lines that start with <c>#</c>, or exactly 32 bytes that are not text.</summary>
-    /// <remarks>A key is 64 or more hexadecimal digits, or 32 bytes in base64. The secret is the line's text.</remarks>
-    /// <exception cref="BackupException">The file cannot be read, has no key, or has a line that is neither a key nor a comment.</exception>
+    /// <summary>Reads a <see cref="KeyFile"/>.</summary>
+    /// <exception cref="BackupException">The file cannot be used.</exception>
     public static BackupKeys Load(string path)
     {
-        byte[] content = new byte[MaxFileBytes];
         try
         {
-            using FileStream file = File.OpenRead(path);
-            content = content[..file.ReadAtLeast(content, content.Length, throwOnEndOfStream: false)];
+            return new BackupKeys(Array.ConvertAll(KeyFile.Read(path), secret => new Secret(secret)));
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or ArgumentException)
+        catch (KeyFileException failure)
         {
-            throw new BackupException(BackupError.InvalidArgument, $"the key file cannot be read: {failure.Message.TrimEnd('.')}");
+            throw new BackupException(BackupError.InvalidArgument, failure.Message);
         }
-
-        if (content.Length == KeyBytes && !Utf8.IsValid(content))
-        {
-            return new BackupKeys([new Secret(content)]);
-        }
-
-        // The reader skips a byte order mark, and decodes the UTF-16 that Windows PowerShell writes.
-        using StreamReader text = new(new MemoryStream(content));
-        string[] lines = text.ReadToEnd().Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
-        string[] keys = Array.FindAll(lines, line => line[0] != '#');
-        if (content.Length == MaxFileBytes || keys.Length == 0 || !Array.TrueForAll(keys, KeyFormat.IsMatch))
-        {
-            throw new BackupException(BackupError.InvalidArgument, $"{path} must hold a key, and each line that is not a # comment must be one: "
-                + "64 hexadecimal digits, or 32 bytes in base64. Create one with: openssl rand -hex 32");
-        }
-
-        return new BackupKeys(Array.ConvertAll(keys, key => new Secret(Encoding.UTF8.GetBytes(key))));
     }
 
     /// <summary>Encrypts the output of the <paramref name="write"/> callback, and passes the ciphertext to <paramref name="sink"/>.</summary>

@@ -36,7 +36,7 @@ public sealed class RaftStoreClientOptions
     /// <summary>A machine token. For a token that expires, use <see cref="TokenFile"/> or <see cref="CredentialProvider"/>.</summary>
     public string? Token { get; set; }
 
-    /// <summary>A file with a token. The file is read again whenever a node refuses a request.</summary>
+    /// <summary>A file with a token, such as a pod's JWT. The file is read again whenever a node refuses a request.</summary>
     public string? TokenFile { get; set; }
 
     /// <summary>Reads the options again when a node refuses a request; null if they never change. The client takes only the user, the password and the token

@@ -15,8 +15,9 @@ public sealed record PutUserRequest(string? Password = null, IReadOnlyList<strin
 
 /// <summary>A user, without the password.</summary>
 /// <param name="Roles">The names of the user's roles.</param>
-/// <param name="HasPassword">False if the user can only authenticate with a client certificate.</param>
-public sealed record UserInfo(string Name, IReadOnlyList<string> Roles, bool HasPassword = false);
+/// <param name="HasPassword">False if the user can only authenticate with a client certificate or a platform's token.</param>
+/// <param name="Issuer">For a person who has signed on, the issuer's name; otherwise absent.</param>
+public sealed record UserInfo(string Name, IReadOnlyList<string> Roles, bool HasPassword = false, string? Issuer = null);
 
 /// <summary>The response to <c>GET /v1/auth/users</c>.</summary>
 public sealed record UserList(IReadOnlyList<UserInfo> Users);
@@ -61,7 +62,7 @@ public sealed record CreateTokenRequest(string Name, IReadOnlyList<string>? Role
 /// <summary>The response to a login or to the creation of a token. The token is returned only once: the cluster stores only its hash.</summary>
 /// <param name="Token">The secret for <c>Authorization: Bearer</c>.</param>
 /// <param name="Expires">Null if the token never expires.</param>
-/// <param name="Name">The token's name; absent for a login.</param>
+/// <param name="Name">The token's name, or that of a person who has signed on; absent for a login with a password.</param>
 public sealed record NewTokenResponse(
     string Token,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] DateTimeOffset? Expires = null,

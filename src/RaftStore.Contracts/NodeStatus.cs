@@ -64,7 +64,15 @@ public sealed record NodeStatus(
 
     /// <summary>The node's <c>--leader-priority</c>; absent if it is 0.</summary>
     public int? LeaderPriority { get; init; }
+
+    /// <summary>The keys that encrypt the node's disk; absent without <c>--data-key-file</c>.</summary>
+    public DataKeyStatus? DataKeys { get; init; }
 }
+
+/// <summary>The ids of the keys on a node's disk. An id has eight hexadecimal digits.</summary>
+/// <param name="Current">The key that encrypts new data.</param>
+/// <param name="Old">The other keys that some file still needs, with <c>none</c> for plaintext; absent if the disk does not respond.</param>
+public sealed record DataKeyStatus(string Current, IReadOnlyList<string>? Old = null);
 
 /// <summary>Two processes that run as the same member, from copies of one data directory.</summary>
 /// <param name="Name">The member's name.</param>

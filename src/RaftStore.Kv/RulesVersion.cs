@@ -10,7 +10,7 @@ public enum RulesVersion
     None = 0,
 
     /// <summary>The oldest version that this build supports.</summary>
-    Oldest = 14,
+    Oldest = 15,
 
     /// <summary>The newest version that this build supports.</summary>
     Latest = Oldest,

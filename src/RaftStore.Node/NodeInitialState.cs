@@ -11,4 +11,9 @@ namespace RaftStore.Node;
 /// members at the time of joining.</param>
 /// <param name="Microseconds">A monotonic clock that the event loop uses to measure the time spent applying entries.</param>
 public sealed record NodeInitialState(RaftInitialState Initial, KvStore Store, LogWriter Log, SnapshotStore Snapshots, QuarantineMarker Quarantine,
-    Configuration InitialMembers, Func<long> Microseconds);
+    Configuration InitialMembers, Func<long> Microseconds)
+{
+    /// <summary>The last entry that is stored with another key than the current one, in the log or in the snapshot; null if there is none. The node takes a
+    /// snapshot once it has applied that entry, which replaces those files.</summary>
+    public long? LastIndexOfOldKeys { get; init; }
+}

@@ -198,9 +198,13 @@ public sealed class RaftStoreServer : IAsyncDisposable
         {
             NodeQuota quota = Services.GetRequiredService<NodeQuota>();
             BackupScheduler? backups = Services.GetService<BackupScheduler>();
+            IssuerKeys issuers = Services.GetRequiredService<IssuerKeys>();
             await _node.CatchUpAsync(Stopping);
             backups?.Start();
-            await quota.RunAsync(Stopping);
+            await foreach (Task ended in Task.WhenEach(quota.RunAsync(Stopping), issuers.RunAsync(Stopping)))
+            {
+                await ended;
+            }
         }
         catch (OperationCanceledException) when (Stopping.IsCancellationRequested)
         {

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using RaftStore.Raft.Membership;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 
@@ -63,8 +64,9 @@ public sealed class DataDirectory : IDisposable
     private readonly IDisposable _lock;
     private GuardedFileSystem? _guard;
 
-    private DataDirectory(IFileSystem files, string path, IDisposable held, NodeIdentity? identity)
+    private DataDirectory(IFileSystem files, string path, IDisposable held, NodeIdentity? identity, DataKeys keys)
     {
+        Keys = keys;
         _files = files;
         _lock = held;
         Path = path;
@@ -73,13 +75,14 @@ public sealed class DataDirectory : IDisposable
 
     /// <summary>Locks the directory, creating it if necessary, and reads its identity.</summary>
     /// <param name="requiresLog">False to accept a directory that has lost its log. No node may run on it, but it can be recovered.</param>
+    /// <param name="keys">The keys of its log and snapshots; null for none.</param>
     /// <exception cref="DataDirectoryException">The directory is locked by another process, written by a newer version, damaged, or holds something other than
     /// a node's data. Nothing in the directory was created or changed.</exception>
-    public static DataDirectory Open(IFileSystem files, string path, bool requiresLog = true)
+    public static DataDirectory Open(IFileSystem files, string path, bool requiresLog = true, DataKeys? keys = null)
     {
         try
         {
-            return OpenOrCreate(files, path, requiresLog);
+            return OpenOrCreate(files, path, requiresLog, keys ?? DataKeys.None);
         }
         catch (StorageIoException failure) when (Array.IndexOf(BadPathErrnos, failure.Errno) >= 0)
         {
@@ -98,6 +101,9 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The path, as it was passed to <see cref="Open"/>.</summary>
     public string Path { get; }
 
+    /// <summary>The keys of the log and the snapshots.</summary>
+    public DataKeys Keys { get; }
+
     /// <summary>The directory of the log.</summary>
     public string WalPath => DurableFiles.Combine(Path, WalName);
 
@@ -105,7 +111,7 @@ public sealed class DataDirectory : IDisposable
     public string SnapshotPath => DurableFiles.Combine(Path, SnapshotsName);
 
     /// <summary>Marks this node's state as corrupt. The marker survives a restart.</summary>
-    public QuarantineMarker Quarantine => new(Files, Path);
+    public QuarantineMarker Quarantine => new(Files, Path, keepsHashes: Keys.Current == DataKeyId.None);
 
     /// <summary>True if <see cref="MarkAsOlderCopy"/> was called since the directory's contents were last replaced or erased, or if a node ended
     /// before it had written its lost files again.</summary>
@@ -137,6 +143,35 @@ public sealed class DataDirectory : IDisposable
         }
 
         return _guard;
+    }
+
+    /// <summary>Reads which keys other than the current one are still on the disk, also in the archives of a recovery. <see cref="DataKeyId.None"/> stands for
+    /// plaintext. Any thread may call this while the node runs. A key that is left out stays out after a power cut, so the operator may drop it.</summary>
+    /// <exception cref="StorageIoException">The directory cannot be read.</exception>
+    public DataKeyId[] FindOldKeys()
+    {
+        IEnumerable<string> archives = _files.ListDirectories(Path)
+            .Where(name => name.StartsWith(DirectoryReplacement.ArchivePrefix, StringComparison.Ordinal) || name == DirectoryReplacement.TemporaryName)
+            .Select(name => DurableFiles.Combine(Path, name));
+        FileLoss? repaired = _guard?.LastRepaired;
+        HashSet<DataKeyId> found = [];
+        foreach (string root in archives.Prepend(Path))
+        {
+            foreach (string directory in new[] { WalName, SnapshotsName }.Select(name => DurableFiles.Combine(root, name)).Where(_files.DirectoryExists))
+            {
+                found.UnionWith(StoredKeys.In(_files, directory));
+            }
+        }
+
+        // A file that has vanished is written again, with its old key.
+        if (_guard is not null && (!_guard.Check() || !ReferenceEquals(repaired, _guard.LastRepaired)))
+        {
+            throw new StorageIoException("list", Path, -1, Errno.NoEntry, "files have vanished meanwhile");
+        }
+
+        // The log syncs its own directory after it has deleted a segment.
+        _files.SyncDirectory(SnapshotPath);
+        return [.. found.Where(key => key != Keys.Current).OrderBy(key => key.Value)];
     }
 
     /// <summary>The directory that receives the old contents during a replacement. The directory's name contains the new cluster's id.</summary>
@@ -239,7 +274,7 @@ public sealed class DataDirectory : IDisposable
         return null;
     }
 
-    private static DataDirectory OpenOrCreate(IFileSystem files, string path, bool requiresLog)
+    private static DataDirectory OpenOrCreate(IFileSystem files, string path, bool requiresLog, DataKeys keys)
     {
         if (files.DirectoryExists(path))
         {
@@ -271,7 +306,7 @@ public sealed class DataDirectory : IDisposable
                 FinishErasing(files, path);
             }
 
-            DataDirectory directory = new(files, path, held, ReadIdentity(files, path, requiresLog));
+            DataDirectory directory = new(files, path, held, ReadIdentity(files, path, requiresLog), keys);
             if (directory.Identity is { State: BootstrapPhase.Forming, Instance: not 0 } joined)
             {
                 // The cluster has added this node, but the node crashed between the two steps of WriteIdentity.

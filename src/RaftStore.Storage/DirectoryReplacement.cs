@@ -11,8 +11,10 @@ internal static class DirectoryReplacement
     /// <summary>Where the new contents are built.</summary>
     internal const string TemporaryName = PendingName + DurableFiles.TemporarySuffix;
 
+    /// <summary>How the name of each archive begins.</summary>
+    internal const string ArchivePrefix = "before-";
+
     private const string PendingName = "recovery";
-    private const string ArchivePrefix = "before-";
 
     /// <summary>True if a replacement is committed but not finished.</summary>
     internal static bool IsPending(IFileSystem files, string path) => files.FileExists(DurableFiles.Combine(PendingPath(path), IdentityFile.Name));

@@ -25,9 +25,12 @@ public sealed class QuarantineMarker
 
     private readonly IFileSystem _files;
     private readonly string _directory;
+    private readonly bool _keepsHashes;
 
-    internal QuarantineMarker(IFileSystem files, string directory)
+    /// <param name="keepsHashes">False in an encrypted directory, where a state hash could confirm a guessed value.</param>
+    internal QuarantineMarker(IFileSystem files, string directory, bool keepsHashes)
     {
+        _keepsHashes = keepsHashes;
         _files = files;
         _directory = directory;
     }
@@ -68,8 +71,8 @@ public sealed class QuarantineMarker
         {
             json.WriteStartObject();
             json.WriteNumber("index", info.Index);
-            json.WriteString("ownHash", info.OwnHash);
-            json.WriteString("otherHash", info.OtherHash);
+            json.WriteString("ownHash", _keepsHashes ? info.OwnHash : "");
+            json.WriteString("otherHash", _keepsHashes ? info.OtherHash : "");
             json.WriteBoolean("hasMajority", info.HasMajority);
             json.WriteEndObject();
         }

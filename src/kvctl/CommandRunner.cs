@@ -42,7 +42,7 @@ internal static class CommandRunner
         {
             "Security",
             AuthCommand.CreateLogin(), AuthCommand.CreateLogout(), AuthCommand.Create(), UserCommand.Create(), RoleCommand.Create(), TokenCommand.Create(),
-            TlsCommand.Create()
+            IssuerCommand.Create(), TlsCommand.Create()
         },
         {
             "Local cluster and tests",

@@ -1,15 +1,15 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftStore.Backup;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Storage;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
 
-/// <summary>Finds what a node needs and may get later without anybody's help: an address from a VPN, a certificate from an agent, or a volume. After a power
-/// cut they can be late on all machines, so the program waits for them, and does not exit.</summary>
+/// <summary>Finds what a node needs and may get later without anybody's help: an address from a VPN, a certificate or a key from an agent, or a volume. After
+/// a power cut they can be late on all machines, so the program waits for them, and does not exit.</summary>
 internal static class StartConditions
 {
     /// <summary>Describes the first thing that is still missing.</summary>
@@ -93,18 +93,23 @@ internal static class StartConditions
             }
         }
 
+        return FindMissingKeys("data-key-file", settings.DataKeyFile) ?? FindMissingKeys("backup-key-file", settings.BackupKeyFile);
+    }
+
+    private static string? FindMissingKeys(string flag, string? path)
+    {
         try
         {
-            if (settings.BackupKeyFile is { } keys)
+            if (path is not null)
             {
-                BackupKeys.Load(keys);
+                KeyFile.Read(path);
             }
 
             return null;
         }
-        catch (BackupException e)
+        catch (KeyFileException e)
         {
-            return $"a usable --backup-key-file: {e.Message}";
+            return $"a usable --{flag}: {e.Message}";
         }
     }
 

@@ -44,6 +44,8 @@ internal static class CoveragePoints
         "node restarted without entries it had applied",
         "node started from a disk damaged in use",
         "node without its directory stayed out of service",
+        "nonce checked",
+        "old data key dropped",
         "older copy of a disk noticed",
         "past revision read",
         "past revision refused as Compacted",

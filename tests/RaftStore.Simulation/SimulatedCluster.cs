@@ -1,5 +1,6 @@
 using RaftStore.Client;
 using RaftStore.Cluster.Settings;
+using RaftStore.Services.Issuers;
 using RaftStore.Simulation.Applications;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Http;
@@ -35,15 +36,21 @@ internal sealed class SimulatedCluster
     /// <summary>The established leader of the highest term; null if there is none.</summary>
     public SimulatedMachine? Leader => _world.Leader;
 
+    /// <summary>The true time of day.</summary>
+    public DateTimeOffset TimeOfDay => _world.TimeOfDay;
+
     /// <summary>Starts a cluster, and runs a test once every node has caught up with a leader.</summary>
     public static void Run(int nodes, Func<SimulatedCluster, Task> test) => Run(nodes, settings => settings, test);
 
     /// <inheritdoc cref="Run(int, Func{SimulatedCluster, Task})"/>
     /// <param name="configure">Changes the flags of the services and the APIs.</param>
-    public static void Run(int nodes, Func<ServerSettings, ServerSettings> configure, Func<SimulatedCluster, Task> test)
+    /// <param name="issuers">See <see cref="SimulatedWorld.Issuers"/>.</param>
+    public static void Run(
+        int nodes, Func<ServerSettings, ServerSettings> configure, Func<SimulatedCluster, Task> test, Func<IssuerRequest, byte[]>? issuers = null)
     {
         SimulatedCluster cluster = new(nodes, configure);
         SimulatedWorld world = cluster._world;
+        world.Issuers = issuers;
         world.FormCluster();
         SimAssert.That(world.Within(MaxWaitMs, () => world.Leader is not null), "a new cluster elects no leader");
         world.Settle();

@@ -35,6 +35,30 @@ insecure: false
 # A secret whose key "token" holds a token with the permission "members". You need it only if authentication is on and TLS is off.
 membersTokenSecret: ""
 
+# A secret whose key "key" holds the keys that encrypt the volumes, one on each line. A pod reads it when it starts. See docs/encryption.md.
+dataKeySecret: ""
+
+# After each installation and upgrade, a job applies these roles, users and issuers, and enables authentication. See docs/kubernetes.md.
+access:
+  enabled: false
+  # Also deletes those that are not listed here.
+  prune: false
+  # As in the file of kvctl auth export. The chart adds the role "members", the user "helm" for its job, and the issuer "kubernetes".
+  roles: []
+  users: []
+  issuers: []
+  # The name in the certificate of tls.secretName. That user gets the role "members".
+  nodeUser: raftstore-node
+  kubernetes:
+    # The claim iss of this cluster's tokens: kubectl get --raw /.well-known/openid-configuration
+    issuer: https://kubernetes.default.svc.cluster.local
+    # The audience that pods ask for.
+    audience: raftstore
+    # A fixed key set. Default: the members fetch the keys from the API server.
+    jwks: {}
+    # Which service account acts as which user.
+    rules: []
+
 # A node uses three quarters of the memory limit, and derives the store's quota from that. See docs/capacity.md.
 resources:
   requests:

@@ -25,10 +25,11 @@ public static class EtcdAuthBuckets
     public static IReadOnlyList<string> FindLosses(AuthView auth)
     {
         List<string> warnings = [];
-        AuthAccount[] users = [.. auth.Accounts.Where(account => !account.IsToken)];
-        Warn(warnings, "etcd cannot check the passwords of", users.Where(user => user.Secret is not ("" or AuthAccount.LockedSecret) && !user.HasBcryptHash),
+        AuthAccount[] users = [.. auth.Accounts.Where(account => account.IsUser)];
+        Warn(warnings, "etcd cannot check the passwords of", users.Where(user => user.HasPassword && !user.HasBcryptHash),
             "Set them again, with fewer than 72 bytes: in RaftStore before you save, or in etcd afterwards");
         Warn(warnings, "etcd has no tokens, and will refuse", auth.Accounts.Where(account => account.IsToken), "Give their programs a user");
+        Warn(warnings, "etcd has no issuers, and will refuse the tokens of", auth.Issuers, "Give their users a password or a certificate");
         Warn(warnings, "etcd will have only the key permissions of the roles", auth.Roles.Where(role => role.Admin != 0 && role.Name != AuthRole.Root),
             "In etcd, administration needs the role root");
         if (auth.IsEnabled && !users.Any(user => user.HasBcryptHash && user.Roles.Contains(AuthRole.Root)))
@@ -59,7 +60,7 @@ public static class EtcdAuthBuckets
         }
 
         bolt.EndBucket("authRoles");
-        foreach (AuthAccount user in auth.Accounts.Where(account => !account.IsToken).OrderBy(user => Utf8(user.Name), KeyOrder.Instance))
+        foreach (AuthAccount user in auth.Accounts.Where(account => account.IsUser).OrderBy(user => Utf8(user.Name), KeyOrder.Instance))
         {
             // No password matches an empty hash, but root can set one. etcd finds the role root by a binary search.
             ArrayBufferWriter<byte> record = new ArrayBufferWriter<byte>().With(1, Utf8(user.Name)).With(2, Utf8(user.HasBcryptHash ? user.Secret : ""));

@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>Manages users, roles and tokens. Thread-safe. Except for <see cref="IsEnabledAsync"/> and <see cref="LogInAsync"/>, all calls need the permission
-/// <c>auth</c>.</summary>
+/// <summary>Manages users, roles, tokens and issuers. Thread-safe. Except for <see cref="IsEnabledAsync"/> and <see cref="LogInAsync"/>, all calls need the
+/// permission <c>auth</c>.</summary>
 public sealed class AuthClient
 {
     private const string Target = "/v1/auth";
@@ -85,6 +85,28 @@ public sealed class AuthClient
     /// <summary>Deletes a machine token.</summary>
     /// <returns>False if the token does not exist.</returns>
     public Task<bool> DeleteTokenAsync(string name, CancellationToken cancellationToken = default) => DeleteAsync("tokens", name, cancellationToken);
+
+    /// <summary>Lists the issuers whose tokens are logins. To add or change one, use <see cref="ApplyAsync"/>.</summary>
+    public Task<IssuerList> ListIssuersAsync(CancellationToken cancellationToken = default) =>
+        _runner.RunAsync(ApiRequest.Get(Target + "/issuers"), ApiJson.Default.IssuerList, cancellationToken);
+
+    /// <summary>Deletes an issuer. Its tokens stop working at once, and the people who have signed on there are deleted.</summary>
+    /// <returns>False if the issuer does not exist.</returns>
+    public Task<bool> DeleteIssuerAsync(string name, CancellationToken cancellationToken = default) => DeleteAsync("issuers", name, cancellationToken);
+
+    /// <summary>Reads all roles, users and issuers, without secrets.</summary>
+    public Task<AccessFile> ExportAsync(CancellationToken cancellationToken = default) =>
+        _runner.RunAsync(ApiRequest.Get(Target + "/access"), ApiJson.Default.AccessFile, cancellationToken);
+
+    /// <summary>Creates or changes roles, users and issuers, in one change.</summary>
+    /// <exception cref="RaftStoreException">Status 400 or 404: a record is invalid, or names a user or role that does not exist. Status 409: no administrator
+    /// could log in afterwards. Status 412: the revision has changed.</exception>
+    public Task<ApplyAccessResponse> ApplyAsync(ApplyAccessRequest request, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(request);
+        ApiRequest call = ApiRequest.Write(HttpMethod.Post, Target + "/access").WithJson(request, ApiJson.Default.ApplyAccessRequest);
+        return _runner.RunAsync(call with { IsRepeatable = true }, ApiJson.Default.ApplyAccessResponse, cancellationToken);
+    }
 
     private static ApiRequest Change(HttpMethod method, string kind, string name) =>
         ApiRequest.Write(method, $"{Target}/{kind}/{Uri.EscapeDataString(name)}") with { IsRepeatable = true };

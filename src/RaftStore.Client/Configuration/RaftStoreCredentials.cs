@@ -13,7 +13,7 @@ public sealed class RaftStoreCredentials
     /// <summary>The value of the Authorization header.</summary>
     internal string Authorization { get; }
 
-    /// <summary>A machine token, or the token of a login.</summary>
+    /// <summary>A machine token, the token of a login, or a platform's JWT.</summary>
     /// <exception cref="ArgumentException">The token is empty, or has characters other than visible ASCII.</exception>
     public static RaftStoreCredentials FromToken(string token) => HeaderValueValidator.IsVisibleAscii(token)
         ? new($"Bearer {token}") : throw new ArgumentException("Token must consist of visible ASCII characters, without spaces or line breaks.");

@@ -48,6 +48,9 @@ internal sealed class FailedAttempts
         }
     }
 
+    /// <summary>Call this when the cause of the last refusal is gone. If the next attempt times out, the call must not fail with that refusal.</summary>
+    public void ForgetRefusal() => _lastResponse = null;
+
     /// <summary>Creates the exception for a call that will not be retried. If any attempt may have changed the store, the exception reports an unknown
     /// outcome.</summary>
     public RaftStoreException GiveUp(ClientCall call)

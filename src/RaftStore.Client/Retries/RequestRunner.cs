@@ -415,6 +415,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         {
             case RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden:
                 (call.Credentials, retries.HasRefreshedCredentials) = (_credentials.GetAsync(refused: call.Credentials), true);
+                failures.ForgetRefusal();
                 return null;
             case RaftStoreErrorCode.SessionExpired when call.SessionWrite is { } write:
                 _sessions.Forget(write.Session);

@@ -8,6 +8,7 @@ using RaftStore.Node;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
 using RaftStore.Storage;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Hosting;
@@ -130,6 +131,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
     /// <inheritdoc/>
     public override ForeignNodes ForeignNodes => Volatile.Read(ref _foreignNodes)?.Found ?? ForeignNodes.None;
+
+    /// <summary>Null without <c>--data-key-file</c>, and before the start.</summary>
+    internal OldKeyFinder? OldKeys { get; private set; }
 
     /// <summary>The fault injector, or null if it is off.</summary>
     internal FaultInjector? Faults { get; }
@@ -290,7 +294,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 : $"initial members {string.Join(',', initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}"))}");
         try
         {
-            _directory = DataDirectory.Open(Files, _settings.DataPath);
+            _directory = DataDirectory.Open(Files, _settings.DataPath, keys: LoadDataKeys());
+            OldKeys = _settings.DataKeyFile is null ? null : new OldKeyFinder(_directory);
             NodeIdentity? identity = CheckedIdentity(_directory, initialMembers);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
             BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(_network, Time, _settings.JoinTokenFile, Fail);
@@ -315,6 +320,18 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         {
             Close();
             throw;
+        }
+    }
+
+    private DataKeys LoadDataKeys()
+    {
+        try
+        {
+            return DataKeys.Load(_settings.DataKeyFile);
+        }
+        catch (KeyFileException failure)
+        {
+            throw new SettingsException($"--data-key-file: {failure.Message}");
         }
     }
 

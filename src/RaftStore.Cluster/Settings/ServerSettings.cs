@@ -125,6 +125,9 @@ internal sealed record ServerSettings(FlagSet Flags)
     public long LoginMs { get; init; } = Flags.Duration(FlagGroup.Tls, "login-ttl", 12 * Hour, Second, 500 * Hour,
         "How long a login lasts. Then clients log in again.");
 
+    public ImmutableArray<string> IssuerTokenEntries { get; } = Flags.List(FlagGroup.Tls, "issuer-token-file", "URL=FILE,...",
+        "For an issuer that shows its keys only to known callers, such as Kubernetes: the file with a bearer token, which is sent only to the server at URL.");
+
     public string? AuditPath { get; } = Flags.Text(FlagGroup.Monitoring, "audit-log", "FILE",
         "Writes a line for each request to this file: the caller, its address, the action, the keys and the outcome, but never a value. "
         + "With -, the lines go to standard output.");
@@ -162,6 +165,10 @@ internal sealed record ServerSettings(FlagSet Flags)
     public long MaxMemoryBytes { get; init; } = Flags.Size(FlagGroup.Storage, "max-memory", MemoryBudget.DefaultBytes, 128 * MiB, TiB,
         "This node's memory for keys, history, log, requests, responses and watches. The voter with the least memory determines the cluster's quota.",
         "three quarters of the container's limit, or DOTNET_GCHeapHardLimit, or the machine's memory");
+
+    public string? DataKeyFile { get; } = Flags.Text(FlagGroup.Storage, "data-key-file", "FILE",
+        "Encrypts the log and the snapshots with the first key in this file. Its other lines are older keys, which only decrypt. Create a key with: openssl "
+        + "rand -hex 32. The file is read at the start, and the node waits for it.");
 
     public long QuotaBytes { get; init; } = Flags.Size(FlagGroup.Storage, "quota", 0, 16 * KiB, TiB,
         "The largest store that this node can hold. At this size, the whole cluster is read-only until you clear readOnly, as in etcd. Without it, only the "
@@ -249,6 +256,9 @@ internal sealed record ServerSettings(FlagSet Flags)
 
     /// <summary><c>--discover</c>, parsed; null without that flag.</summary>
     public DiscoveryTarget? Discover { get; init; }
+
+    /// <summary><c>--issuer-token-file</c>, parsed: the path for each server, which is named as <c>SCHEME://HOST[:PORT]</c>.</summary>
+    public ImmutableDictionary<string, string> IssuerTokens { get; init; } = ImmutableDictionary<string, string>.Empty;
 
     /// <summary>The certificate files for clients; null without TLS.</summary>
     public TlsPaths? Tls { get; init; }

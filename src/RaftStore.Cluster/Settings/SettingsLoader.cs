@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Settings;
 
@@ -27,6 +28,8 @@ internal static class SettingsLoader
         CheckName(flags, given.Name, listed);
         CheckPlacement(given, joins);
         CheckSecurity(given);
+        string dataPath = Path.GetFullPath(flags.Has("data") ? given.DataPath : Path.Combine("data", given.Name));
+        CheckEncryption(given, dataPath);
         InitialMember? own = listed.FirstOrDefault(member => member.Name == given.Name);
         ClientUrl[] listen = Listen(flags, given.Listen, given.IsInsecure || flags.Has("tls-cert"));
         HostPort peerListen = PeerListen(flags, given.PeerListen, own, given.IsInsecure || flags.Has("peer-tls-cert"));
@@ -40,7 +43,7 @@ internal static class SettingsLoader
 
         return WithTimeouts(given) with
         {
-            DataPath = Path.GetFullPath(flags.Has("data") ? given.DataPath : Path.Combine("data", given.Name)),
+            DataPath = dataPath,
             Listen = [.. listen.Select(url => url.ToString())],
             MetricsListen = MetricsListen(flags, given.MetricsListen, [peerListen.Port, .. listen.Select(url => url.Endpoint.Port)]),
             PeerListen = peerListen.ToString(),
@@ -51,6 +54,7 @@ internal static class SettingsLoader
             Discover = discover,
             Advertise = Advertise(flags, given.Advertise, listen, isAlone: !joins && listed.Length <= 1),
             PeerAdvertise = peerAdvertise,
+            IssuerTokens = IssuerTokens(given),
             Tls = ClientTls(given, listen),
             PeerTls = given.PeerTlsCertificate is null ? null : new TlsPaths(given.PeerTlsCertificate, given.PeerTlsKey!, given.PeerTlsCa),
             IsInsecure = given.IsInsecure && !(peerListen.IsLoopback && isOnLoopback),
@@ -198,6 +202,46 @@ internal static class SettingsLoader
         if (given.AllowedHosts.FirstOrDefault(name => name != "*" && Uri.CheckHostName(name.Trim('[', ']')) == UriHostNameType.Unknown) is { } host)
         {
             throw flags.Invalid("allowed-hosts", $"has '{host}', which is not a host: use names or addresses without scheme and port, or *.");
+        }
+    }
+
+    private static ImmutableDictionary<string, string> IssuerTokens(ServerSettings given)
+    {
+        ImmutableDictionary<string, string> paths = ImmutableDictionary<string, string>.Empty;
+        foreach (string entry in given.IssuerTokenEntries)
+        {
+            if (entry.Split('=', 2) is not [string url, { Length: > 0 } path] || !Uri.TryCreate(url, UriKind.Absolute, out Uri? server)
+                || server.Scheme is not ("https" or "http"))
+            {
+                throw given.Flags.Invalid("issuer-token-file", "must be URL=FILE, such as https://kubernetes.default.svc=/var/run/secrets/token.");
+            }
+
+            paths = paths.SetItem(server.GetLeftPart(UriPartial.Authority), path);
+        }
+
+        return paths;
+    }
+
+    private static void CheckEncryption(ServerSettings given, string dataPath)
+    {
+        if (given.DataKeyFile is null)
+        {
+            return;
+        }
+
+        if (Path.GetFullPath(given.DataKeyFile).StartsWith(Path.TrimEndingDirectorySeparator(dataPath) + Path.DirectorySeparatorChar, StringComparison.Ordinal))
+        {
+            throw given.Flags.Invalid("data-key-file", "is inside the data directory, so whoever copies the data would get the key too: move it.");
+        }
+
+        if (Inode.At(given.DataKeyFile) is { IsPipe: true })
+        {
+            throw given.Flags.Invalid("data-key-file", "is a pipe, but it is read more than once: use a file in memory, such as one below /run.");
+        }
+
+        if (given.BackupTarget is not null && given.BackupKeyFile is null)
+        {
+            throw new SettingsException("--backup-key-file is missing: with --data-key-file, backups must be encrypted too.");
         }
     }
 

@@ -20,6 +20,15 @@ internal ref struct AuthCodec(ReadOnlySpan<byte> source)
 
     internal static void Write(IBufferWriter<byte> target, string text) => Write(target, Encoding.UTF8.GetBytes(text));
 
+    internal static void Write(IBufferWriter<byte> target, IReadOnlyList<string> texts)
+    {
+        target.WriteFields(texts.Count);
+        foreach (string text in texts)
+        {
+            Write(target, text);
+        }
+    }
+
     internal long ReadNumber() => Take(sizeof(long)) is { IsEmpty: false } bytes ? BinaryPrimitives.ReadInt64LittleEndian(bytes) : 0;
 
     internal byte[] ReadBytes() => Take(ReadNumber()).ToArray();
@@ -30,6 +39,17 @@ internal ref struct AuthCodec(ReadOnlySpan<byte> source)
         ReadOnlySpan<byte> text = Take(ReadNumber());
         _isBroken |= !Utf8.IsValid(text);
         return Encoding.UTF8.GetString(text);
+    }
+
+    internal string[] ReadTexts()
+    {
+        string[] texts = new string[ReadCount()];
+        for (int i = 0; i < texts.Length; i++)
+        {
+            texts[i] = ReadText();
+        }
+
+        return texts;
     }
 
     /// <summary>Reads the number of elements that follow. The count is invalid unless at least eight bytes remain for each element.</summary>

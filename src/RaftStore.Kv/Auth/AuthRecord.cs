@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Auth;
 
-/// <summary>A role, a user or a token, as the cluster stores it.</summary>
+/// <summary>A role, an account or an issuer, as the cluster stores it.</summary>
 /// <param name="Name">See <see cref="IsName"/>.</param>
 public abstract record AuthRecord(string Name)
 {
@@ -13,7 +13,7 @@ public abstract record AuthRecord(string Name)
     /// <summary>The longest record, in bytes.</summary>
     public const int MaxBytes = 64 << 10;
 
-    /// <summary>Distinguishes a role, a user and a token that share a name.</summary>
+    /// <summary>Distinguishes records that share a name.</summary>
     internal abstract AuthRecordKind Kind { get; }
 
     /// <summary>The record's unique key.</summary>
@@ -24,6 +24,9 @@ public abstract record AuthRecord(string Name)
 
     /// <summary>True if both records have the same kind and name, so that one replaces the other.</summary>
     public bool IsSameAs(AuthRecord other) => Id == other.Id;
+
+    /// <summary>True if both records are stored as the same bytes.</summary>
+    public bool HasSameContentAs(AuthRecord? other) => other is not null && ToRecord().AsSpan().SequenceEqual(other.ToRecord());
 
     /// <summary>True if the text is a valid name: 1 to <see cref="MaxNameLength"/> characters.</summary>
     public static bool IsName(string text) => text.Length is >= 1 and <= MaxNameLength;
@@ -50,7 +53,8 @@ public abstract record AuthRecord(string Name)
         AuthRecord? read = (AuthRecordKind)kind switch
         {
             AuthRecordKind.Role => AuthRole.Read(name, ref source),
-            AuthRecordKind.User or AuthRecordKind.Token => AuthAccount.Read(name, kind == (long)AuthRecordKind.Token, ref source),
+            AuthRecordKind.User or AuthRecordKind.Token or AuthRecordKind.Person => AuthAccount.Read(name, (AuthRecordKind)kind, ref source),
+            AuthRecordKind.Issuer => AuthIssuer.Read(name, ref source),
             _ => null,
         };
         return source.IsAtEnd && IsName(name) && record.Length <= MaxBytes ? read : null;
@@ -68,6 +72,11 @@ internal enum AuthRecordKind : long
 
     /// <summary>A machine token.</summary>
     Token = 3,
+
+    Issuer = 4,
+
+    /// <summary>An account that single sign-on has created.</summary>
+    Person = 5,
 }
 
 internal readonly record struct AuthRecordId(AuthRecordKind Kind, string Name) : IComparable<AuthRecordId>

@@ -9,8 +9,8 @@ namespace RaftStore.Kv.Commands;
 /// its permissions are checked when the entry is applied.</summary>
 /// <remarks>
 /// <code>
-///  0  kind 15, format 1, flags (bit 0: a credential follows, 1: an idempotency key, 2: a fence), 0
-///  4  the credential:       i64 the account's number, i64 the secret's revision, i64 the expiry
+///  0  kind 15, format 1, flags (bit 0: a credential follows, 1: an idempotency key, 2: a fence, 3: the credential is a JWT), 0
+///  4  the credential:       i64 the account's number, i64 the secret's revision, i64 the expiry; for a JWT, then i64 its key and i64 its rule
 ///     the idempotency key:  i64 the acknowledged sequence number, u16 bytes of the key, the key in visible ASCII
 ///     the fence:            i64 the token, u16 bytes of the lock's name, the name as UTF-8
 ///     the command
@@ -21,7 +21,9 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     private const byte CredentialFlag = 1;
     private const byte OnceFlag = 2;
     private const byte FenceFlag = 4;
+    private const byte JwtFlag = 8;
     private const int CredentialBytes = 3 * sizeof(long);
+    private const int JwtBytes = 2 * sizeof(long);
 
     /// <summary>The number and the length that come before the text of an idempotency key or a fence.</summary>
     private const int FieldBytes = sizeof(long) + sizeof(ushort);
@@ -45,9 +47,17 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     public static ReadOnlyMemory<byte> Encode(in Credential credential, ReadOnlyMemory<byte> command, WriteGuard? guard = null)
     {
         int flags = 0;
+        int credentialBytes = 0;
         if (credential.Account != 0)
         {
             flags |= CredentialFlag;
+            credentialBytes += CredentialBytes;
+        }
+
+        if (credential.IssuerKey != 0)
+        {
+            flags |= JwtFlag;
+            credentialBytes += JwtBytes;
         }
 
         if (guard?.OnceKey is not null)
@@ -65,7 +75,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
             return command;
         }
 
-        int headerBytes = CommandLayout.StartBytes + (credential.Account != 0 ? CredentialBytes : 0) + BytesOf(guard?.OnceKey) + BytesOf(guard?.Lock);
+        int headerBytes = CommandLayout.StartBytes + credentialBytes + BytesOf(guard?.OnceKey) + BytesOf(guard?.Lock);
         byte[] guarded = GC.AllocateUninitializedArray<byte>(headerBytes + command.Length);
         CommandLayout.WriteStart(guarded, Kind, (byte)flags);
         Span<byte> rest = guarded.AsSpan(CommandLayout.StartBytes);
@@ -73,6 +83,12 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         {
             rest.WriteFields(credential.Account, credential.SecretRevision, credential.ExpiresMs);
             rest = rest[CredentialBytes..];
+        }
+
+        if (credential.IssuerKey != 0)
+        {
+            rest.WriteFields(credential.IssuerKey, credential.IssuerRule);
+            rest = rest[JwtBytes..];
         }
 
         if (guard is not null)
@@ -163,7 +179,7 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     private static bool TryRead(ReadOnlySpan<byte> bytes, out GuardedCommand command)
     {
         command = default;
-        if (bytes is not [_, _, > 0 and <= (CredentialFlag | OnceFlag | FenceFlag), 0, ..])
+        if (bytes is not [_, _, > 0 and <= (CredentialFlag | OnceFlag | FenceFlag | JwtFlag), 0, ..])
         {
             return false;
         }
@@ -171,6 +187,11 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         ReadOnlySpan<byte> rest = bytes[CommandLayout.StartBytes..];
         Credential credential = default;
         if ((bytes[2] & CredentialFlag) != 0 && !TryReadCredential(ref rest, out credential))
+        {
+            return false;
+        }
+
+        if ((bytes[2] & JwtFlag) != 0 && !TryReadJwt(ref rest, ref credential))
         {
             return false;
         }
@@ -206,6 +227,18 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
         credential = new Credential(rest.FieldAt(0), rest.FieldAt(1), rest.FieldAt(2));
         rest = rest[CredentialBytes..];
         return credential is { Account: > 0, SecretRevision: >= Credential.NoSecret, ExpiresMs: >= 0 };
+    }
+
+    private static bool TryReadJwt(scoped ref ReadOnlySpan<byte> rest, scoped ref Credential credential)
+    {
+        if (rest.Length < JwtBytes)
+        {
+            return false;
+        }
+
+        credential = credential with { IssuerKey = rest.FieldAt(0), IssuerRule = rest.FieldAt(1) };
+        rest = rest[JwtBytes..];
+        return credential is { Account: > 0, IssuerKey: not 0 };
     }
 
     private static bool TryReadField(scoped ref ReadOnlySpan<byte> rest, out long number, out string text)

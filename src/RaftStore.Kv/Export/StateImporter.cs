@@ -80,7 +80,7 @@ public sealed class StateImporter : IDisposable
     /// <summary>Adds a user, with a new account number.</summary>
     /// <param name="secret">See <see cref="AuthAccount.Secret"/>.</param>
     public void AddUser(string name, string secret, IReadOnlyList<string> roles) =>
-        Add(new AuthAccount(name, IsToken: false, AuthAccount.ClusterNumber + 1 + Auth.Revision, secret, Auth.Revision + 1, ExpiresMs: 0, roles));
+        Add(new AuthAccount(name, IsToken: false, Auth.NextAccountNumber, secret, Auth.Revision + 1, ExpiresMs: 0, roles));
 
     /// <summary>Adds a role without administrative permissions.</summary>
     public void AddRole(string name, IReadOnlyList<KeyPermission> permissions) => Add(new AuthRole(name, permissions, AdminPermissions.None));
@@ -150,7 +150,7 @@ public sealed class StateImporter : IDisposable
 
     private void Add(AuthRecord record)
     {
-        if (AuthRecord.Read(record.ToRecord()) is null || Auth.Has(record) || Auth.Content.Count == AuthView.MaxRecords)
+        if (AuthRecord.Read(record.ToRecord()) is null || Auth.FindSameAs(record) is not null || Auth.Content.Count == AuthView.MaxRecords)
         {
             throw new FormatException($"'{record.Name[..Math.Min(record.Name.Length, AuthRecord.MaxPlainNameLength)]}' cannot be stored. "
                 + $"RaftStore holds {AuthView.MaxRecords} users and roles of {AuthRecord.MaxBytes >> 10} KiB each, with distinct "

@@ -3,7 +3,7 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>All users, roles and tokens, and whether authentication is on.</summary>
+/// <summary>All accounts, roles and issuers, and whether authentication is on.</summary>
 internal sealed class AuthTable : StateTable
 {
     private UInt128 _sum;
@@ -17,8 +17,8 @@ internal sealed class AuthTable : StateTable
 
     internal override TableView Freeze() => Current;
 
-    /// <summary>Changes the table, and increments its revision.</summary>
-    internal void Change(bool isEnabled, IEnumerable<AuthRecord> puts, IEnumerable<AuthRecordId> removals)
+    /// <summary>Changes the table, and raises its revision by one, or by as many as the change has taken account numbers.</summary>
+    internal void Change(bool isEnabled, IReadOnlyList<AuthRecord> puts, IEnumerable<AuthRecordId> removals)
     {
         ImmutableSortedDictionary<AuthRecordId, AuthRecord> content = Current.Content;
         foreach (AuthRecordId id in removals)
@@ -32,7 +32,14 @@ internal sealed class AuthTable : StateTable
             content = Remove(content, record.Id).Add(record.Id, record);
         }
 
-        Current = new AuthView(Current.Revision + 1, isEnabled, content, _sum);
+        SortedSet<long> numbers = [.. puts.OfType<AuthAccount>().Select(account => account.Number)];
+        long steps = 1;
+        while (numbers.Contains(Current.NextAccountNumber + steps))
+        {
+            steps++;
+        }
+
+        Current = new AuthView(Current.Revision + steps, isEnabled, content, _sum);
     }
 
     /// <summary>Replaces the table's contents.</summary>
@@ -76,7 +83,7 @@ internal sealed class AuthTable : StateTable
     }
 }
 
-/// <summary>All users, roles and tokens as of one applied index.</summary>
+/// <summary>All accounts, roles and issuers as of one applied index.</summary>
 /// <remarks>
 /// The first record is:
 /// <code>
@@ -87,11 +94,13 @@ internal sealed class AuthTable : StateTable
 /// </remarks>
 public sealed class AuthView : TableView
 {
-    /// <summary>Maximum number of users, roles and tokens together.</summary>
+    /// <summary>Maximum number of accounts, roles and issuers together.</summary>
     public const int MaxRecords = 10_000;
 
     private readonly Lazy<ImmutableSortedDictionary<long, CachedAccount>> _byNumber;
     private readonly Lazy<ImmutableSortedDictionary<string, AuthAccount>> _bySecret;
+    private readonly Lazy<ImmutableArray<AuthIssuer>> _issuers;
+    private readonly Lazy<ImmutableSortedSet<long>> _issuerIds;
 
     internal AuthView(long revision, bool isEnabled, ImmutableSortedDictionary<AuthRecordId, AuthRecord> content, UInt128 sum)
     {
@@ -106,16 +115,28 @@ public sealed class AuthView : TableView
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>
             Accounts.Where(account => account.IsToken).DistinctBy(account => account.Secret)
                 .ToImmutableSortedDictionary(account => account.Secret, account => account, StringComparer.Ordinal));
+        _issuers = new Lazy<ImmutableArray<AuthIssuer>>(() => [.. content.Values.OfType<AuthIssuer>()]);
+        _issuerIds = new Lazy<ImmutableSortedSet<long>>(() =>
+            [.. Issuers.SelectMany(issuer => issuer.Keys.Select(issuer.IdOf).Concat(issuer.Rules.Select(issuer.IdOf)))]);
         Hash = unchecked(sum + Hash128.Of([(ulong)revision, isEnabled ? 1UL : 0]));
     }
 
-    /// <summary>The table's revision, which is incremented with each change.</summary>
+    /// <summary>The table's revision, which rises with each change.</summary>
     public long Revision { get; }
+
+    /// <summary>The first number that no account has ever had. One change may take several consecutive numbers.</summary>
+    public long NextAccountNumber => AuthAccount.ClusterNumber + 1 + Revision;
+
+    /// <summary>The number of accounts, roles and issuers.</summary>
+    public int RecordCount => Content.Count;
+
+    /// <summary>All issuers.</summary>
+    public ImmutableArray<AuthIssuer> Issuers => _issuers.Value;
 
     /// <summary>True if authentication is on. While authentication is off, every caller has all permissions.</summary>
     public bool IsEnabled { get; }
 
-    /// <summary>All users and tokens.</summary>
+    /// <summary>All users, people and tokens.</summary>
     public IEnumerable<AuthAccount> Accounts => Content.Values.OfType<AuthAccount>();
 
     /// <summary>All roles that are stored in the table.</summary>
@@ -129,8 +150,12 @@ public sealed class AuthView : TableView
 
     internal override long Count => Revision == 0 ? 0 : Content.Count + 1;
 
-    /// <summary>True if there is a record with the same kind and name.</summary>
-    public bool Has(AuthRecord record) => Content.ContainsKey(record.Id);
+    /// <summary>Shows what the table would hold after a change. The result has no hash, and must not be stored.</summary>
+    public AuthView Preview(IEnumerable<AuthRecord> puts, IEnumerable<AuthRecord> removals)
+    {
+        ImmutableSortedDictionary<AuthRecordId, AuthRecord> content = Content.RemoveRange(removals.Select(record => record.Id));
+        return new AuthView(Revision, IsEnabled, content.SetItems(puts.Select(record => KeyValuePair.Create(record.Id, record))), sum: 0);
+    }
 
     /// <summary>The record with the same kind and name, or null.</summary>
     public AuthRecord? FindSameAs(AuthRecord record) => Content.GetValueOrDefault(record.Id);
@@ -140,6 +165,15 @@ public sealed class AuthView : TableView
 
     /// <summary>The user with that name, or null.</summary>
     public AuthAccount? FindUser(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.User, name)) as AuthAccount;
+
+    /// <summary>The person with that name, or null.</summary>
+    public AuthAccount? FindPerson(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Person, name)) as AuthAccount;
+
+    /// <summary>The issuer with that name, or null.</summary>
+    public AuthIssuer? FindIssuer(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Issuer, name)) as AuthIssuer;
+
+    /// <summary>The issuer whose tokens have that claim <c>iss</c>, or null.</summary>
+    public AuthIssuer? FindIssuerByUrl(string? url) => Issuers.FirstOrDefault(issuer => issuer.Url == url);
 
     /// <summary>The machine token with that name, or null.</summary>
     public AuthAccount? FindToken(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Token, name)) as AuthAccount;
@@ -151,7 +185,7 @@ public sealed class AuthView : TableView
     public AuthAccount? Find(long number) => _byNumber.Value.GetValueOrDefault(number)?.Account;
 
     /// <summary>What a credential allows at a time. Apply and all reads use this one check (ADR 49).</summary>
-    /// <param name="credential">It allows nothing if it has expired, if its secret was replaced, or if its account is gone.</param>
+    /// <param name="credential">It allows nothing if it has expired, if its secret was replaced, or if its account, key or rule is gone.</param>
     /// <param name="nowMs">The leader's time, in milliseconds since 1970.</param>
     public AccountPermissions PermissionsOf(in Credential credential, long nowMs) =>
         IsEnabled ? Validate(credential, nowMs) : AccountPermissions.All;
@@ -162,6 +196,11 @@ public sealed class AuthView : TableView
     private AccountPermissions Validate(in Credential credential, long nowMs)
     {
         if (credential.ExpiresMs != 0 && credential.ExpiresMs <= nowMs)
+        {
+            return AccountPermissions.None;
+        }
+
+        if (credential.IssuerKey != 0 && !(_issuerIds.Value.Contains(credential.IssuerKey) && _issuerIds.Value.Contains(credential.IssuerRule)))
         {
             return AccountPermissions.None;
         }

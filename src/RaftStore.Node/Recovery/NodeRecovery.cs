@@ -27,37 +27,27 @@ public static class NodeRecovery
             Action<RecoveryProgress>? report = null, long logCacheBytes = RaftOptions.DefaultCatchUpBytes)
     {
         GuardedFileSystem guarded = directory.Guard();
-        SnapshotStore snapshots = SnapshotStore.OpenReadOnly(guarded, directory.SnapshotPath, identity.Cluster);
+        SnapshotStore snapshots = SnapshotStore.OpenReadOnly(guarded, directory.SnapshotPath, identity.Cluster, directory.Keys);
         StateReplay replay = new(snapshots, identity.InitialMembers, logCacheBytes, report)
         {
             Checkpoint = ReadCheckpoint(files, directory, identity),
+            Keys = directory.Keys,
         };
 
-        // Nothing is written before the data is known to be supported, so an older build can still use a refused directory.
+        // Nothing is written before the data is known to be supported and right, so an older build can still use a refused directory.
         ReplaySink sink = replay.Intake with
         {
             BeforeOpening = tail =>
             {
                 replay.CheckFirstCommand(tail);
+                replay.ApplyUpToCheckpoint([.. tail]);
+                ThrowIfMismatch(replay, directory);
                 snapshots.PrepareForWriting();
             },
         };
-        WriteAheadLog log = WriteAheadLog.Open(guarded, directory.WalPath, identity.Cluster, wal, replay.Snapshot, out RecoveredLog found, sink);
-        try
-        {
-            found = replay.ApplyUpToCheckpoint(found);
-            if (replay.Mismatch is { } mismatch)
-            {
-                throw new DataDirectoryException(CheckpointFile.PathIn(directory.WalPath), -1,
-                    $"{mismatch}. Acknowledged writes could be lost, so the node does not start. After an upgrade, start the previous version again and "
-                        + "report this. Otherwise check the machine's memory, and see 'A replay differs' in docs/troubleshooting.md");
-            }
-        }
-        catch
-        {
-            log.Dispose();
-            throw;
-        }
+        WalOptions options = wal with { Keys = directory.Keys };
+        WriteAheadLog log = WriteAheadLog.Open(guarded, directory.WalPath, identity.Cluster, options, replay.Snapshot, out RecoveredLog found, sink);
+        found = replay.Unapplied(found);
 
         // An older snapshot may remain if the previous run stopped during a transfer to a follower.
         snapshots.DeleteOlder();
@@ -72,10 +62,13 @@ public static class NodeRecovery
             CommitIndex = found.CommitIndex,
             NowMs = nowMs,
         };
-        return new RecoveredNode(
-            new NodeInitialState(initial, replay.Store, new LogWriter(log, microseconds) { Files = guarded }, snapshots, directory.Quarantine,
-                identity.InitialMembers, microseconds),
-            log, found);
+        bool hasOldSnapshot = snapshots.Latest is { } latest && latest.Key != directory.Keys.Current;
+        NodeInitialState start = new(
+            initial, replay.Store, new LogWriter(log, microseconds) { Files = guarded }, snapshots, directory.Quarantine, identity.InitialMembers, microseconds)
+        {
+            LastIndexOfOldKeys = log.LastIndexOfOldKeys ?? (hasOldSnapshot ? replay.Snapshot.Index : null),
+        };
+        return new RecoveredNode(start, log, found);
     }
 
     /// <summary>The checkpoint that a replay must match. A quarantined node has no checkpoint, because its recorded hash is known to be wrong.</summary>
@@ -103,6 +96,16 @@ public static class NodeRecovery
         catch (FormatException exception)
         {
             throw new DataDirectoryException(snapshots.PathOf(file), -1, exception.Message);
+        }
+    }
+
+    private static void ThrowIfMismatch(StateReplay replay, DataDirectory directory)
+    {
+        if (replay.Mismatch is { } mismatch)
+        {
+            throw new DataDirectoryException(CheckpointFile.PathIn(directory.WalPath), -1,
+                $"{mismatch}. Acknowledged writes could be lost, so the node does not start. After an upgrade, start the previous version again and "
+                    + "report this. Otherwise check the machine's memory, and see 'A replay differs' in docs/troubleshooting.md");
         }
     }
 }

@@ -90,7 +90,7 @@ public sealed record QuorumLossRecovery
     public void Replace(IFileSystem files, DataDirectory directory, RestoredCluster plan)
     {
         directory.DiscardReplacement();
-        plan.Write(files, directory.ReplacementPath, Store, Last.Term);
+        plan.Write(files, directory.ReplacementPath, Store, Last.Term, keys: directory.Keys);
         directory.CommitReplacement();
     }
 
@@ -102,8 +102,9 @@ public sealed record QuorumLossRecovery
 
         public QuorumLossRecovery ReadIntact()
         {
-            StateReplay replay = Load(SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster));
-            RecoveredLog log = WriteAheadLog.Read(files, directory.WalPath, identity.Cluster, new WalOptions(), replay.Snapshot, replay.Intake);
+            StateReplay replay = Load(SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster, directory.Keys));
+            WalOptions options = new() { Keys = directory.Keys };
+            RecoveredLog log = WriteAheadLog.Read(files, directory.WalPath, identity.Cluster, options, replay.Snapshot, replay.Intake);
             return Finish(replay, log);
         }
 
@@ -117,7 +118,7 @@ public sealed record QuorumLossRecovery
                 {
                     List(lost, entry);
                 }
-            });
+            }, directory.Keys);
             QuorumLossRecovery state = Finish(replay, salvaged.Log);
             if (state.Store.Current.Rules == RulesVersion.None)
             {
@@ -139,12 +140,13 @@ public sealed record QuorumLossRecovery
         private StateReplay Load(SnapshotStore snapshots) => new(snapshots, identity.InitialMembers, maxKeptBytes: 0)
         {
             Checkpoint = NodeRecovery.ReadCheckpoint(files, directory, identity),
+            Keys = directory.Keys,
             Stop = (beforeIndex, Skip),
         };
 
         private StateReplay LoadNewestIntact()
         {
-            SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster, skipsDamaged: true);
+            SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster, directory.Keys, skipsDamaged: true);
             while (true)
             {
                 try

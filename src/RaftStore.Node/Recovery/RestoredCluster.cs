@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using RaftStore.Node.Bootstrap;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
@@ -24,7 +25,9 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
 
     /// <summary>The command line that starts the member; see <see cref="PeerFlags"/>.</summary>
     /// <param name="path">The member's data directory.</param>
-    public string StartCommand(string path) => $"raftstore --name {Name} --data {path} {PeerFlags(PeerAddress)}";
+    /// <param name="keyFile">The key file that encrypts the directory; null for none.</param>
+    public string StartCommand(string path, string? keyFile) =>
+        $"raftstore --name {Name} --data {path}{(keyFile is null ? "" : $" --data-key-file {keyFile}")} {PeerFlags(PeerAddress)}";
 
     /// <summary>The end of a command line that starts a member. A note about TLS follows on the next line, unless the address is on loopback.</summary>
     /// <param name="peerAddress">The member's <c>HOST:PORT</c>.</param>
@@ -68,9 +71,11 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// <param name="store">The state. This method raises the store's revision, so do not use the store afterwards.</param>
     /// <param name="term">The term of the last entry applied to the store.</param>
     /// <param name="founders">All members, if each of them gets a directory with the same state; null for this member alone.</param>
+    /// <param name="keys">Encrypt the snapshot; null for none.</param>
     /// <exception cref="DataDirectoryException">The directory is not empty.</exception>
     /// <exception cref="StorageIoException">The disk is full or failed. The partly written data directory is unusable and must be removed.</exception>
-    public void Write(IFileSystem files, string path, KvStore store, long term, IEnumerable<(string Name, string PeerAddress)>? founders = null)
+    public void Write(
+        IFileSystem files, string path, KvStore store, long term, IEnumerable<(string Name, string PeerAddress)>? founders = null, DataKeys? keys = null)
     {
         using DataDirectory directory = DataDirectory.Open(files, path);
         if (directory.Identity is { } owner)
@@ -82,7 +87,7 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
         using KvReader reader = store.Current.OpenReader(ReaderKind.Node);
         KvView view = reader.View;
         Configuration members = InitialCluster.Create([.. founders ?? [(Name, PeerAddress)]]);
-        SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, Cluster);
+        SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, Cluster, keys);
         SnapshotMetadata metadata = new(new EntryId(view.AppliedIndex, Math.Max(1, term)), view.ClusterTimeMs, members, LengthBytes: 0);
         using (SnapshotFileWriter writer = snapshots.Create(metadata))
         {

@@ -1,3 +1,4 @@
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
@@ -52,6 +53,9 @@ internal sealed class StateReplay
     /// <summary>The entry and state hash that the previous run recorded.</summary>
     public Checkpoint Checkpoint { get; init; }
 
+    /// <summary>The keys, one of which may conceal the hash of the <see cref="Checkpoint"/>.</summary>
+    public DataKeys Keys { get; init; } = DataKeys.None;
+
     /// <summary>The index of the first entry to skip, and the callback that receives each skipped entry.</summary>
     public (long Index, Action<Entry> OnSkipped) Stop { get; init; } = (long.MaxValue, static _ => { });
 
@@ -62,14 +66,20 @@ internal sealed class StateReplay
     /// <summary>Applies the remaining log entries up to the <see cref="Checkpoint"/>. The previous run applied the checkpoint's entry, so that entry and all
     /// earlier ones are committed. The commit index stored in the log may lag behind the checkpoint, because a new commit index is stored only with the next
     /// log write.</summary>
-    /// <returns>The part of the log that is not applied yet.</returns>
-    public RecoveredLog ApplyUpToCheckpoint(RecoveredLog log)
+    /// <param name="tail">The batches that are not applied yet.</param>
+    public void ApplyUpToCheckpoint(List<EntryBatch> tail)
     {
-        List<EntryBatch> tail = [.. log.Batches];
         int count = tail.FindIndex(batch => batch.Last == Checkpoint.Entry) + 1;
         tail[..count].ForEach(Apply);
-        return log with { Base = Applied, Batches = tail[count..], CommitIndex = Math.Max(log.CommitIndex, Applied.Index) };
     }
+
+    /// <summary>Returns the part of a log that is not applied yet.</summary>
+    public RecoveredLog Unapplied(RecoveredLog log) => log with
+    {
+        Base = Applied,
+        Batches = [.. log.Batches.Where(batch => batch.FirstIndex > Applied.Index)],
+        CommitIndex = Math.Max(log.CommitIndex, Applied.Index),
+    };
 
     /// <summary>If no command has been applied yet, checks that this build supports the rules that the log begins with.</summary>
     /// <param name="tail">The batches that are not applied yet.</param>
@@ -122,7 +132,7 @@ internal sealed class StateReplay
         // Before the first command the state is empty, and its hash depends on the build's defaults.
         if (Applied == Checkpoint.Entry && Applied.Index < Stop.Index && Store.Current.Rules != RulesVersion.None)
         {
-            Mismatch = Store.Current.HashValue == Checkpoint.StateHash
+            Mismatch = Keys.Matches(Store.Current.HashValue, Checkpoint.StateHash)
                 ? null
                 : $"replaying the log up to entry {Applied.Index} gives the state hash {Store.Current.Hash}, but its writer had {Checkpoint.StateHash:x32}";
         }

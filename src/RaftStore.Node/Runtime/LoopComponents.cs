@@ -38,7 +38,7 @@ internal sealed class LoopComponents
         Reads = new ReadPath(context, leaderless, Applier);
         LeaderClock = new LeaderClock(context, Applier);
         LogRetention retention = new(context, _log);
-        SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.InitialMembers);
+        SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.InitialMembers, start.LastIndexOfOldKeys);
         SnapshotDispatcher dispatcher = new(context, Applier, _log, retention, snapshots, workers.Snapshots);
         SnapshotInstaller installer = new(context, Applier, retention, snapshots, workers.Snapshots);
         CorruptionChecker checker = new(context, Applier);

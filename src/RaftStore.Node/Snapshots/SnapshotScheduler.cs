@@ -12,7 +12,8 @@ internal sealed class SnapshotScheduler(
     LogRetention retention,
     SnapshotWorker worker,
     SnapshotFile? latest,
-    Configuration initialMembers) : LoopComponent
+    Configuration initialMembers,
+    long? lastIndexOfOldKeys) : LoopComponent
 {
     /// <summary>The minimum time between snapshot attempts while the disk is full. The pause between attempts also gives an operator time to free disk
     /// space.</summary>
@@ -55,14 +56,21 @@ internal sealed class SnapshotScheduler(
     private long _notBeforeMs = long.MinValue;
     private long? _dueSinceMs;
     private bool _isLatestDamaged;
+    private long? _lastIndexOfOldKeys = lastIndexOfOldKeys;
 
     /// <summary>The last entry in the newest durable snapshot; 0 if there is none.</summary>
     public long LatestIndex { get; private set; } = latest?.Metadata.LastIncluded.Index ?? 0;
 
     /// <summary>True if a snapshot is due: the log is long or slow to replay, the newest snapshot or the log is damaged, or the disk is nearly full. On a full
     /// disk, taking a snapshot after deletions frees the space of the log and the old snapshot.</summary>
-    public bool IsDue => (IsUrgent || IsLogLong(1) || IsSlowToReplay)
-        && _saving is null && applier.Last.Index > LatestIndex && (context.NowMs >= _notBeforeMs || HasShrunk);
+    public bool IsDue => (IsUrgent || IsLogLong(1) || IsSlowToReplay) && applier.Last.Index > LatestIndex && CanSave;
+
+    private bool CanSave => _saving is null && (context.NowMs >= _notBeforeMs || HasShrunk);
+
+    /// <summary>True if a snapshot would now cover all files with an old key. It may have the same last entry as the newest snapshot. A leader may have
+    /// truncated the log since the start, so having applied the whole log is enough.</summary>
+    private bool CanReplaceOldKeys => _lastIndexOfOldKeys is { } index
+        && applier.Last.Index >= Math.Min(index, context.Core.LastEntry.Index) && applier.Last.Index >= Math.Max(1, LatestIndex);
 
     /// <summary>True if a due snapshot must start at once, instead of being staggered with the other members' snapshots.</summary>
     private bool IsUrgent => _isLatestDamaged || retention.DamagedBeforeIndex > LatestIndex || !log.HasSpace || log.IsDueForTightDisk || IsLogLong(2);
@@ -138,7 +146,8 @@ internal sealed class SnapshotScheduler(
     /// correct data.</summary>
     public override void EndIteration()
     {
-        _dueSinceMs = context.Divergence is null && IsDue && KnowsMembers ? _dueSinceMs ?? context.NowMs : null;
+        bool isWanted = IsDue || (CanReplaceOldKeys && CanSave);
+        _dueSinceMs = context.Divergence is null && isWanted && KnowsMembers ? _dueSinceMs ?? context.NowMs : null;
         if (_dueSinceMs is { } sinceMs && (IsUrgent || context.NowMs - sinceMs >= StaggerMs))
         {
             Save();
@@ -195,6 +204,11 @@ internal sealed class SnapshotScheduler(
             worker.Enqueue(new CancelOldSendsJob());
         }
 
+        if (saved.Metadata.LastIncluded.Index >= _lastIndexOfOldKeys)
+        {
+            _lastIndexOfOldKeys = null;
+        }
+
         RecordLatest(saved.Metadata);
         _savedStateBytes = _triedBytes;
         retention.Purge(LatestIndex);
@@ -247,6 +261,11 @@ internal sealed class SnapshotScheduler(
         if (!log.HasSpace)
         {
             _notBeforeMs = context.NowMs + RetryMs;
+        }
+
+        if (CanReplaceOldKeys)
+        {
+            _lastIndexOfOldKeys = applier.Last.Index;
         }
 
         _triedBytes = applier.Store!.SnapshotBytes;

@@ -70,13 +70,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         {
             store.MarkDamaged(refused.File);
             inputs.AddEvent(new DamagedSnapshot(refused.File.Metadata.LastIncluded, damage.Diagnosis));
-            for (int i = _sends.Count - 1; i >= 0; i--)
-            {
-                if (_sends[i].File == refused.File)
-                {
-                    End(i, isInstalled: false);
-                }
-            }
+            EndAll(send => send.File == refused.File);
         }
     }
 
@@ -90,20 +84,16 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         DropOldFiles();
     }
 
-    /// <summary>Call this after a new snapshot is written. Deletes the older snapshots that are not being sent.</summary>
-    public void SnapshotWritten() => DropOldFiles();
+    /// <summary>Call this after a new snapshot is written. Deletes the older snapshots that are not being sent. If the new file has taken the name of one with
+    /// an old key, the transfers of that one end.</summary>
+    public void SnapshotWritten()
+    {
+        EndAll(send => !IsOld(send) && send.File.Key != store.Latest!.Key);
+        DropOldFiles();
+    }
 
     /// <summary>Stops sending older snapshots, to free their disk space. A follower whose transfer is cancelled gets the newest snapshot instead.</summary>
-    public void CancelOld()
-    {
-        for (int i = _sends.Count - 1; i >= 0; i--)
-        {
-            if (IsOld(_sends[i]))
-            {
-                End(i, isInstalled: false);
-            }
-        }
-    }
+    public void CancelOld() => EndAll(IsOld);
 
     /// <summary>Sends one chunk to the next follower, unless the rate limit is reached or that follower has too many chunks in flight.</summary>
     public bool SendNext(long nowMs)
@@ -147,6 +137,17 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     {
         int read = store.ReadRaw(file, offset, target);
         Invariant.Check(read == target.Length, $"{file.FileName} ends {target.Length - read} bytes before its length of {file.Metadata.LengthBytes}");
+    }
+
+    private void EndAll(Func<SnapshotSender, bool> isAbandoned)
+    {
+        for (int i = _sends.Count - 1; i >= 0; i--)
+        {
+            if (isAbandoned(_sends[i]))
+            {
+                End(i, isInstalled: false);
+            }
+        }
     }
 
     private void End(int index, bool isInstalled)

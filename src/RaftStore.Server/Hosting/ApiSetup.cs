@@ -80,6 +80,7 @@ internal static class ApiSetup
         app.Create<QuotaEndpoints>().Map(app);
         app.Create<MembersEndpoint>().Map(app);
         app.Create<AuthEndpoints>().Map(app);
+        app.Create<AccessEndpoints>().Map(app);
         app.Create<HealthEndpoints>().Map(app);
         if (app.ServiceProvider.GetRequiredService<ServerSettings>().ServesEtcd)
         {

@@ -10,6 +10,7 @@ using RaftStore.Services.Fairness;
 using RaftStore.Services.Health;
 using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
+using RaftStore.Services.Issuers;
 using RaftStore.Services.Leases;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Locks;
@@ -77,6 +78,9 @@ internal static class ServerApp
         services.AddSingleton<FairQueuing>();
         services.AddSingleton<Authorizer>();
         services.AddSingleton<PasswordHashing>();
+        services.AddSingleton<IIssuerTransport, HttpIssuerTransport>();
+        services.AddSingleton<IssuerKeys>();
+        services.AddSingleton<JwtVerifier>();
         services.AddSingleton<Authenticator>();
         services.AddSingleton<NodeQuota>();
         services.AddSingleton<NodeService>();
@@ -92,6 +96,8 @@ internal static class ServerApp
         services.AddSingleton<MemberService>();
         services.AddSingleton<UpgradeService>();
         services.AddSingleton<AuthService>();
+        services.AddSingleton<AccessService>();
+        services.AddSingleton<SignOnService>();
         services.AddSingleton<BackupService>();
         if (settings.BackupTarget is not null)
         {

@@ -40,6 +40,7 @@ internal sealed class AccessControlMiddleware(
         request.Audit = new AuditEntry(log, ActionOf(context, request), caller.Name, caller.From?.ToString())
         {
             IsOfToken = permissions.Rules?.Find(caller.Account) is { IsToken: true },
+            Jwt = caller.Jwt is { } jwt ? (jwt.Issuer, jwt.Subject) : null,
             MayBeFlood = rateLimited is not null || (!caller.IsAuthenticated && permissions.Rules is { IsEnabled: true }),
         };
         request.Audit.NoteAbout(caller.Claimed);

@@ -19,7 +19,7 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
     private static readonly string[] GatewayHeaders = ["Grpc-Metadata-Token", "Grpc-Metadata-Authorization", .. HttpHeaders];
 
     /// <summary>True if other machines can reach the node without a client certificate. Until authentication is enabled, a node that other machines can reach
-    /// without a certificate serves only local clients.</summary>
+    /// without a certificate serves only local clients, and those with a certificate.</summary>
     private readonly bool _isOpenToOthers = settings is { IsInsecure: false, RequiresClientCertificates: false }
         && !settings.Listen.All(url => new Uri(url).IsLoopback);
 
@@ -38,7 +38,7 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
         }
 
         AuthView? rules = permissions.Rules;
-        if (_isOpenToOthers && rules is not { IsEnabled: true } && !IsThisMachine(context.Connection))
+        if (_isOpenToOthers && rules is not { IsEnabled: true } && !IsThisMachine(context.Connection) && context.Connection.ClientCertificate is null)
         {
             return new((anonymous, new Problem(ProblemType.Forbidden,
                 "Nobody has turned on authentication yet, so this node only serves its own machine. Run 'kvctl auth enable' there.")));

@@ -1,5 +1,5 @@
 import { html, render, useEffect, useErrorBoundary, useState } from './lib/preact.js';
-import { isLoggedIn, logIn, logOut } from './lib/api.js';
+import { finishSignOn, get, isLoggedIn, logIn, logOut, startSignOn } from './lib/api.js';
 import { link, useAction, useRoute, useTask } from './lib/hooks.js';
 import { describeCluster } from './lib/model.js';
 import { Monitor } from './lib/monitor.js';
@@ -20,13 +20,13 @@ const PAGES = [
   { path: 'backups', title: 'Backups', more: ' and alarms', View: Backups },
 ];
 
-function App() {
-  const [needsLogin, setNeedsLogin] = useState(false);
+function App({ signOnError }) {
+  const [login, setLogin] = useState(signOnError && { signOnError });
   const endSession = () => {
     logOut();
-    setNeedsLogin(true);
+    setLogin({});
   };
-  return needsLogin ? html`<${Login} onDone=${() => setNeedsLogin(false)} />` : html`<${Dashboard} onLogOut=${endSession} />`;
+  return login ? html`<${Login} ...${login} onDone=${() => setLogin(null)} />` : html`<${Dashboard} onLogOut=${endSession} />`;
 }
 
 function Dashboard({ onLogOut }) {
@@ -108,8 +108,10 @@ function ThemeSwitch() {
     </button>`;
 }
 
-function Login({ onDone }) {
+function Login({ signOnError, onDone }) {
   const [run, { busy, error }] = useAction();
+  const [issuers, setIssuers] = useState([]);
+  useEffect(() => void get('v1/auth/sign-on').then(list => setIssuers(list.issuers), () => {}), []);
   const submit = event => {
     event.preventDefault();
     const { user, secret } = event.target.elements;
@@ -119,13 +121,17 @@ function Login({ onDone }) {
     <main class="login">
       <form class="card stack" onSubmit=${submit}>
         <h1 class="brand"><img src="icon.svg" alt="" />RaftStore</h1>
+        ${issuers.map(issuer => html`
+          <button type="button" class="primary" disabled=${busy} onClick=${() => run(() => startSignOn(issuer))}>Sign on with ${issuer}</button>`)}
+        ${issuers.length > 0 && html`<span class="muted or">or</span>`}
         <label>User<input name="user" autocomplete="username" autocapitalize="off" placeholder="Leave empty for a token" autofocus /></label>
         <label>Password or token<input name="secret" type="password" autocomplete="current-password" required /></label>
-        <${Failure} error=${error} />
-        <button class="primary" disabled=${busy}>${busy ? 'Logging in…' : 'Log in'}</button>
+        <${Failure} error=${error ?? signOnError} />
+        <button class=${issuers.length === 0 ? 'primary' : null} disabled=${busy}>${busy ? 'Logging in…' : 'Log in'}</button>
       </form>
     </main>`;
 }
 
 document.documentElement.dataset.theme = localStorage.getItem(THEME) ?? '';
-render(html`<${App} />`, document.getElementById('app'));
+const signOnError = await finishSignOn().catch(error => error);
+render(html`<${App} signOnError=${signOnError} />`, document.getElementById('app'));

@@ -33,8 +33,9 @@ internal sealed class AuthService(
     /// <summary>True if permissions are checked, as far as this node knows.</summary>
     public bool IsEnabled => permissions.Rules is { IsEnabled: true };
 
-    /// <summary>True if there is a user or a role with that name, as far as this node knows.</summary>
-    public bool Knows(string name) => permissions.Rules is { } rules && (rules.FindUser(name) is not null || rules.FindRole(name) is not null);
+    /// <summary>True if there is a user, a person or a role with that name, as far as this node knows.</summary>
+    public bool Knows(string name) =>
+        permissions.Rules is { } rules && (rules.FindUser(name) ?? rules.FindPerson(name) ?? (AuthRecord?)rules.FindRole(name)) is not null;
 
     private long NowMs => host.LeaderTimeMs;
 
@@ -131,6 +132,12 @@ internal sealed class AuthService(
             return new AuthChangeResult(null, missing);
         }
 
+        if (rules.FindPerson(name) is { } person)
+        {
+            return AuthChangeResult.Refuse(
+                ProblemType.AuthConflict, $"'{name}' signs on at the issuer {person.Issuer}, whose rules decide the roles. See kvctl issuer list.");
+        }
+
         AuthAccount user = rules.FindUser(name) ?? NewAccount(rules, name, isToken: false);
         user = user with { Roles = roles ?? user.Roles };
         user = hash is null ? user : user with { Secret = hash, SecretRevision = rules.Revision + 1 };
@@ -166,10 +173,15 @@ internal sealed class AuthService(
         return refused is null ? (made, null) : (null, refused);
     }
 
-    /// <summary>Checks a user's password and issues a token.</summary>
+    /// <summary>Checks a user's password and issues a token. A JWT that is given as the password is its own token.</summary>
     public async ValueTask<(NewToken? Made, Problem? Problem)> LogInAsync(
         ServiceCallContext asked, string user, string password, CancellationToken cancellationToken)
     {
+        if (authenticator.IsJwt(user, password))
+        {
+            return await AcceptJwtAsync(asked, password);
+        }
+
         asked.Audit?.NoteAbout(user);
 
         // Read the latest user accounts from the cluster, because this node may be behind.
@@ -186,16 +198,38 @@ internal sealed class AuthService(
             return (null, wrong ?? new Problem(ProblemType.Unauthenticated, "The user or the password has just been changed."));
         }
 
+        return await IssueLoginAsync(call, caller.Account, caller.SecretRevision);
+    }
+
+    /// <summary>Issues a login token for an account whose owner has proved to be that.</summary>
+    /// <param name="call">A call of the cluster itself.</param>
+    public async ValueTask<(NewToken? Made, Problem? Problem)> IssueLoginAsync(ServiceCallContext call, long account, long secretRevision)
+    {
         NewToken made = new(TokenHash.NewToken(host), NowMs + settings.LoginMs);
-        LoginSession login = new(TokenHash.Of(made.Token).Value, caller.Account, caller.SecretRevision, made.ExpiresMs);
+        LoginSession login = new(TokenHash.Of(made.Token).Value, account, secretRevision, made.ExpiresMs);
         ChangeOutcome outcome = await store.WriteAsync(call, new LoginCommand(login, NowMs));
         return outcome.Problem is { } refused ? (null, refused) : (made, null);
+    }
+
+    private async ValueTask<(NewToken? Made, Problem? Problem)> AcceptJwtAsync(ServiceCallContext asked, string token)
+    {
+        (Caller caller, Problem? refused) = await authenticator.VerifyJwtAsync(token, asked.Caller);
+        if (refused is not null || caller.Jwt is not { } jwt)
+        {
+            return (null, refused);
+        }
+
+        asked.Audit?.NoteAbout(caller.Name);
+        asked.Audit?.Jwt = (jwt.Issuer, jwt.Subject);
+        return (new NewToken(token, caller.ExpiresMs), null);
     }
 
     /// <summary>Changing a user requires the 'auth' permission, unless the user only changes their own existing password.</summary>
     private Problem? AuthorizeUserChange(in ServiceCallContext call, AuthView rules, string name, IReadOnlyList<string>? roles)
     {
-        if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && roles?.SequenceEqual(user.Roles) != false)
+        // A JWT must not be exchanged for a password, which would outlive it.
+        if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && call.Caller.Jwt is null
+            && roles?.SequenceEqual(user.Roles) != false)
         {
             return permissions.Check(call with { Permission = RequiredPermission.Authenticated }, rules);
         }
@@ -203,22 +237,24 @@ internal sealed class AuthService(
         return permissions.Check(call with { Permission = RequiredPermission.Auth }, rules);
     }
 
-    private static AuthAccount NewAccount(AuthView rules, string name, bool isToken) =>
-        new(name, isToken, AuthAccount.ClusterNumber + 1 + rules.Revision, Secret: "", SecretRevision: 0, ExpiresMs: 0, Roles: []);
+    /// <summary>An account without a secret or roles, with the next number.</summary>
+    public static AuthAccount NewAccount(AuthView rules, string name, bool isToken) =>
+        new(name, isToken, rules.NextAccountNumber, Secret: "", SecretRevision: 0, ExpiresMs: 0, Roles: []);
 
-    private static Problem? FindMissingRole(AuthView rules, IReadOnlyList<string>? roles) =>
+    /// <summary>The error if one of these roles does not exist; otherwise null.</summary>
+    public static Problem? FindMissingRole(AuthView rules, IReadOnlyList<string>? roles) =>
         roles?.FirstOrDefault(role => role != AuthRole.Root && rules.FindRole(role) is null) is { } missing
             ? new Problem(ProblemType.RoleNotFound, $"There is no role '{missing}'. Create it first.") : null;
 
     /// <summary>Checks that a root user remains after the change, and that the change stays within the limits.</summary>
-    private Problem? Check(AuthView rules, AuthChange change)
+    /// <returns>The error, or null.</returns>
+    public Problem? Check(AuthView rules, AuthChange change)
     {
-        int before = rules.Accounts.Count() + rules.Roles.Count();
-        int after = before - change.Removals.Count + change.Puts.Count(record => !rules.Has(record));
-        if (change.Puts.Any(record => record.EncodedBytes > AuthRecord.MaxBytes) || (after > before && after > AuthView.MaxRecords))
+        AuthView after = rules.Preview(change.Puts, change.Removals);
+        if (change.Puts.Any(record => record.EncodedBytes > AuthRecord.MaxBytes) || after.RecordCount > Math.Max(rules.RecordCount, AuthView.MaxRecords))
         {
             return new Problem(ProblemType.AuthConflict,
-                $"There may be {AuthView.MaxRecords} users, roles and tokens, of {AuthRecord.MaxBytes >> 10} KiB each.");
+                $"There may be {AuthView.MaxRecords} users, roles, tokens and issuers, of {AuthRecord.MaxBytes >> 10} KiB each.");
         }
 
         if (change.Encode().Length > HardLimits.MaxValueBytes)
@@ -226,13 +262,41 @@ internal sealed class AuthService(
             return new Problem(ProblemType.AuthConflict, "This changes more accounts than fit into one log entry. Take the role from some of them first.");
         }
 
-        IEnumerable<AuthAccount> users = rules.Accounts.Where(account => !change.Removals.Concat(change.Puts).Any(changed => changed.IsSameAs(account)))
-            .Concat(change.Puts.OfType<AuthAccount>());
-        return !change.IsEnabled || users.Any(CanChangeEverything) ? null : new Problem(ProblemType.AuthConflict,
-            "With authentication, a user with the role 'root' must be able to log in: with a password, or with a certificate if --tls-client-ca is given. "
-            + "Add one with 'kvctl user add NAME --role root'.");
+        foreach (AuthIssuer issuer in after.Issuers)
+        {
+            // Otherwise the rule would admit its tokens as the next user of that name.
+            if (issuer.Rules.FirstOrDefault(rule => !rule.IsForPeople && after.FindUser(rule.User) is null) is { } orphan)
+            {
+                return new Problem(ProblemType.AuthConflict,
+                    $"A rule of the issuer {issuer.Name} names the user '{orphan.User}'. First remove it with kvctl issuer unmap.");
+            }
+        }
+
+        if (!change.IsEnabled || after.Accounts.Any(CanLogInAsRoot) || after.Issuers.Any(issuer => AdmitsRoot(rules, after, issuer)))
+        {
+            return null;
+        }
+
+        return new Problem(ProblemType.AuthConflict,
+            "With authentication, a user with the role 'root' must be able to log in: with a password, with a certificate if --tls-client-ca is given, or "
+            + "by an unchanged rule that comes first in its issuer. Add one with 'kvctl user add NAME --role root'.");
     }
 
-    private bool CanChangeEverything(AuthAccount user) =>
-        !user.IsToken && user.Roles.Contains(AuthRole.Root) && (user.Secret is not ("" or AuthAccount.LockedSecret) || settings.Tls?.Authorities is not null);
+    /// <summary>The cluster cannot know which tokens exist. So a rule counts only if no other user's rule comes before it, and if this change leaves its
+    /// claims and an audience as they were.</summary>
+    private static bool AdmitsRoot(AuthView before, AuthView after, AuthIssuer issuer)
+    {
+        AuthIssuer? old = before.FindIssuerByUrl(issuer.Url);
+        if (old is null || issuer.Keys.Count == 0 || !issuer.Audiences.Intersect(old.Audiences).Any())
+        {
+            return false;
+        }
+
+        return issuer.Rules.Where(rule => !rule.IsForPeople)
+            .TakeWhile(rule => after.FindUser(rule.User)!.Roles.Contains(AuthRole.Root))
+            .Any(rule => old.Rules.Any(rule.IsSameAs));
+    }
+
+    private bool CanLogInAsRoot(AuthAccount user) =>
+        user.IsUser && user.Roles.Contains(AuthRole.Root) && (user.HasPassword || (user.Secret.Length == 0 && settings.Tls?.Authorities is not null));
 }

@@ -36,6 +36,9 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>True if the caller used a machine token. The caller's name alone is ambiguous, because a token and a user may have the same name.</summary>
     public bool IsOfToken { get; init; }
 
+    /// <summary>The claims <c>iss</c> and <c>sub</c> of the caller's JWT; null without one.</summary>
+    public (string Issuer, string? Subject)? Jwt { get; set; }
+
     /// <summary>True if the request may be part of an attempt to flood the audit log. A request counts as a possible flood if its caller is rate-limited, or if
     /// the caller is anonymous although authentication is enabled.</summary>
     public bool MayBeFlood { get; init; }
@@ -188,6 +191,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         _isWritten = true;
         AuditLine line = new(DateTimeOffset.UtcNow, who, from, Cut(action), _about, [.. _keys], outcome, Revision, IsOfToken, Succeeded)
         {
+            Jwt = Jwt is (string issuer, var subject) ? (Cut(issuer), Cut(subject ?? "")) : null,
             Since = Since,
             Lease = Lease,
             Grants = Grants,
@@ -208,6 +212,9 @@ internal sealed record AuditLine(
     DateTimeOffset Time, string? Who, string? From, string Action, string? About, IReadOnlyList<AuditedKeys> Keys, string Outcome, long Revision,
     bool IsOfToken = false, bool? Succeeded = null, long Skipped = 0)
 {
+    /// <inheritdoc cref="AuditEntry.Jwt"/>
+    public (string Issuer, string Subject)? Jwt { get; init; }
+
     /// <inheritdoc cref="AuditEntry.Since"/>
     public long Since { get; init; }
 

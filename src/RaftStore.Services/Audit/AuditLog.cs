@@ -334,6 +334,12 @@ internal sealed class AuditLog : IAsyncDisposable
             json.WriteString("node"u8, _node);
             json.WriteString("who"u8, line.Who);
             FormatFlag(json, "token"u8, line.IsOfToken ? true : null);
+            if (line.Jwt is (string issuer, string subject))
+            {
+                json.WriteString("iss"u8, issuer);
+                json.WriteString("sub"u8, subject);
+            }
+
             json.WriteString("from"u8, line.From);
             json.WriteString("action"u8, line.Action);
             if (line.About is not null)

@@ -1,10 +1,12 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json;
+using RaftStore.Services.Issuers;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>What a change grants and revokes: the roles of accounts, and the permissions of roles. Each is kept as JSON, which makes them comparable.</summary>
+/// <summary>What a change grants and revokes: the roles of accounts, the permissions of roles, and what an issuer is trusted for. Each is kept as JSON,
+/// which makes them comparable.</summary>
 internal sealed class AuditedGrants
 {
     private readonly SortedSet<string> _granted = new(StringComparer.Ordinal);
@@ -51,12 +53,34 @@ internal sealed class AuditedGrants
         }
     }
 
-    private static string[] GrantsOf(AuthRecord? record) => record switch
+    /// <summary>What a record grants, each as JSON; empty for null.</summary>
+    public static string[] GrantsOf(AuthRecord? record) => record switch
     {
-        AuthAccount account => [.. account.Roles.Select(role => $"\"{JsonEncodedText.Encode(role)}\"")],
+        AuthAccount account => [.. account.Roles.Select(Quote)],
         AuthRole role => [.. role.Permissions.Select(ToJson), .. ToJson(role.Admin)],
+        AuthIssuer issuer => [.. SettingsOf(issuer), .. issuer.Rules.Select((rule, index) => ToJson(rule).Insert(1, $"\"rule\":{index + 1},"))],
         _ => [],
     };
+
+    private static string Quote(string text) => $"\"{JsonEncodedText.Encode(text)}\"";
+
+    private static IEnumerable<string> SettingsOf(AuthIssuer issuer)
+    {
+        IEnumerable<string> fixedKeys = issuer.HasFixedKeys ? issuer.Keys.Select(JwkSet.IdOf) : [];
+        (string Name, string Value)[] settings =
+        [
+            ("issuer", issuer.Url), ("jwksUrl", issuer.KeysUrl), ("clientId", issuer.ClientId),
+            .. issuer.Audiences.Select(audience => ("audience", audience)), .. fixedKeys.Select(id => ("kid", id)),
+        ];
+        return settings.Where(setting => setting.Value.Length > 0).Select(setting => $$"""{"{{setting.Name}}":{{Quote(setting.Value)}}}""");
+    }
+
+    private static string ToJson(IssuerRule rule)
+    {
+        string claims = string.Join(',', rule.Claims.Select(claim => $"{Quote(claim.Path)}:{Quote(claim.Value)}"));
+        string effect = rule.IsForPeople ? $"\"roles\":[{string.Join(',', rule.Roles.Select(Quote))}]" : $"\"user\":{Quote(rule.User)}";
+        return $"{{\"claims\":{{{claims}}},{effect}}}";
+    }
 
     private static IEnumerable<string> ToJson(AdminPermissions admin) => Enum.GetValues<AdminPermissions>()
         .Where(one => byte.IsPow2((byte)one) && admin.HasFlag(one))

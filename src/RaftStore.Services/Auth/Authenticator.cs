@@ -5,26 +5,42 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using RaftStore.Node;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Issuers;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Authenticates callers: by a token, by a user name and password, or by a client certificate.</summary>
-internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, PasswordHashing passwords, ServerSettings settings)
+/// <summary>Authenticates callers: by a token of the cluster or of an issuer, by a user name and password, or by a client certificate.</summary>
+internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, PasswordHashing passwords, JwtVerifier jwts, ServerSettings settings)
 {
     private const string CommonNameOid = "2.5.4.3";
     private const string Bearer = "Bearer ";
 
-    /// <summary>The maximum number of cached tokens.</summary>
-    private const int MaxKnown = 10_000;
+    /// <summary>The memory of a cached token, without its text.</summary>
+    private const int KnownBytes = 300;
+
+    /// <summary>The cache holds at least 10,000 of the cluster's own tokens. A JWT takes six times as much, so a large node gives the cache more.</summary>
+    private readonly long _maxKnownBytes = Math.Max(4 << 20, settings.MaxMemoryBytes / 256);
 
     private readonly ConditionalWeakTable<X509Certificate2, CertificateNames> _names = [];
 
-    /// <summary>The callers of recent tokens, which saves hashing them. Their credentials are still checked at each use.</summary>
+    /// <summary>The callers of recent tokens, which saves hashing or verifying them. Their credentials are still checked at each use.</summary>
     private readonly ConcurrentDictionary<string, ValidatedToken> _known = new(StringComparer.Ordinal);
 
-    /// <summary>Checks a name and a password.</summary>
+    private long _knownBytes;
+
+    /// <summary>True if a password is a platform's token. etcd's clients have no other place for one. A user's real password may look like a JWT too, but
+    /// not like one of a known issuer.</summary>
+    public bool IsJwt(string user, string password) => Jwt.HasForm(password) && Jwt.Read(password) is { } token && permissions.Rules is { } rules
+        && (rules.FindIssuerByUrl(token.Issuer) is not null || rules.FindUser(user) is not { HasPassword: true });
+
+    /// <summary>Checks a name and a password. If the password is a JWT, that alone decides the user.</summary>
     public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, Caller anonymous, CancellationToken cancellationToken)
     {
+        if (IsJwt(user, password))
+        {
+            return await IdentifyAsync(anonymous, permissions.Rules, password, extendsLogin: false);
+        }
+
         IPAddress? from = anonymous.From;
         if (permissions.Rules?.FindUser(user) is { } known && passwords.Remembers(known, password, from))
         {
@@ -78,7 +94,8 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         Caller anonymous, AuthView? rules, string presented, bool extendsLogin, bool isStale = false)
     {
         ReadOnlySpan<char> token = TokenIn(presented);
-        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || !IsValid(known.Caller, rules))
+        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || !IsValid(known.Caller, rules)
+            || (known.Caller.Jwt is { } jwt && jwt.Revision != rules!.Revision))
         {
             return FindAsync(anonymous, token.ToString(), extendsLogin, isStale);
         }
@@ -128,42 +145,71 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
     private async ValueTask<(Caller Caller, Problem? Problem)> FindAsync(Caller anonymous, string token, bool extendsLogin, bool isStale)
     {
-        if (host.Replica is not { } replica)
+        if (host.Replica is null)
         {
             return (anonymous, null);
         }
 
-        // Catch up before refusing a token that may have just been created, or a login that may have just been extended.
-        TokenHash hash = TokenHash.Of(token);
-        Caller caller = Find(hash);
-        Problem? unsure = null;
-        bool isExpiredLogin = caller.Login != UInt128.Zero && caller.ExpiresMs <= NowMs;
-        if (!caller.IsAuthenticated || (isExpiredLogin && !isStale))
-        {
-            unsure = OutcomeMapper.BeforeWrite(await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs));
-            caller = Find(hash);
-        }
-
+        (Caller caller, Problem? problem) = await (Jwt.HasForm(token) ? VerifyJwtAsync(token, anonymous) : LookUpAsync(token, isStale));
         AuthView? rules = permissions.Rules;
         if (!IsValid(caller, rules))
         {
+            if (rules is { IsEnabled: true })
+            {
+                return (anonymous, problem ?? Authorizer.LoginEnded());
+            }
+
             // Without authentication, a token is ignored. But a node that has not caught up since its start may not know that authentication is on.
-            return (anonymous, rules is { IsEnabled: true } ? unsure ?? Authorizer.LoginEnded() : unsure is null ? null : permissions.CheckCaughtUp());
+            bool isUnsure = problem is { IsTokenInvalid: false };
+            return (anonymous, isUnsure ? permissions.CheckCaughtUp() : null);
         }
 
-        if (_known.Count >= MaxKnown)
-        {
-            _known.Clear();
-        }
-
-        ValidatedToken known = new(caller) { ExtendedMs = caller.Login == UInt128.Zero ? long.MaxValue : caller.ExpiresMs };
-        _known[token] = known;
+        // Only the issuer can say that a person may go on.
+        bool mayExtend = caller.Login != UInt128.Zero && rules!.Find(caller.Account) is { IsPerson: false };
+        ValidatedToken known = new(caller) { ExtendedMs = mayExtend ? caller.ExpiresMs : long.MaxValue };
+        Remember(token, known);
         if (extendsLogin)
         {
             Extend(known);
         }
 
         return (caller with { From = anonymous.From, Connection = anonymous.Connection }, null);
+    }
+
+    /// <summary>Checks a JWT, even if authentication is off.</summary>
+    /// <returns>Its user, or else the anonymous caller and the reason.</returns>
+    public async ValueTask<(Caller Caller, Problem? Problem)> VerifyJwtAsync(string token, Caller anonymous)
+    {
+        (VerifiedJwt? verified, Problem? problem) = await jwts.VerifyAsync(token, isIdToken: false, anonymous.From);
+        return (verified?.Caller ?? anonymous, problem);
+    }
+
+    /// <summary>Finds one of the cluster's own tokens. Catches up before refusing a token that may have just been created, or a login that may have just been
+    /// extended.</summary>
+    /// <returns>The caller, and an error if this node could not catch up.</returns>
+    private async ValueTask<(Caller Caller, Problem? Problem)> LookUpAsync(string token, bool isStale)
+    {
+        TokenHash hash = TokenHash.Of(token);
+        Caller caller = Find(hash);
+        bool isExpiredLogin = caller.Login != UInt128.Zero && caller.ExpiresMs <= NowMs;
+        if (caller.IsAuthenticated && (!isExpiredLogin || isStale))
+        {
+            return (caller, null);
+        }
+
+        RefusalReason refusal = await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs);
+        return (Find(hash), OutcomeMapper.BeforeWrite(refusal));
+    }
+
+    private void Remember(string token, ValidatedToken known)
+    {
+        if (Interlocked.Add(ref _knownBytes, KnownBytes + (sizeof(char) * token.Length)) > _maxKnownBytes)
+        {
+            _known.Clear();
+            Volatile.Write(ref _knownBytes, 0);
+        }
+
+        _known[token] = known;
     }
 
     private static bool TryReadPair(string encoded, out string user, out string password)
@@ -222,7 +268,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     /// <summary>A token that was valid when it was first presented.</summary>
     private sealed record ValidatedToken(Caller Caller)
     {
-        /// <summary>When the token expires, counting any extensions that this node has proposed. A machine token is never extended.</summary>
+        /// <summary>When the token expires, counting any extensions that this node has proposed. Only a user's login is extended.</summary>
         public long ExtendedMs;
     }
 }

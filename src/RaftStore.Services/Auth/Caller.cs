@@ -25,6 +25,9 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The hash of the caller's login token; 0 if the caller has no login.</summary>
     public UInt128 Login { get; init; }
 
+    /// <summary>Null unless the caller has presented a platform's token.</summary>
+    public JwtIdentity? Jwt { get; init; }
+
     /// <summary>The user name from a failed login; otherwise null.</summary>
     public string? Claimed { get; init; }
 
@@ -46,7 +49,7 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
             expiresMs = view.Table<LoginsView>().TryFind(Login, out LoginSession login) ? login.ExpiresMs : LongAgoMs;
         }
 
-        return new Credential(Account, SecretRevision, expiresMs);
+        return new Credential(Account, SecretRevision, expiresMs) { IssuerKey = Jwt?.Key ?? 0, IssuerRule = Jwt?.Rule ?? 0 };
     }
 
     /// <summary>What the caller may do at this moment.</summary>
@@ -54,3 +57,11 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     public AccountPermissions PermissionsBy(AuthView? rules, ReplicaHost host) =>
         rules is { IsEnabled: true } ? rules.PermissionsOf(CredentialOn(host.Replica?.View), host.LeaderTimeMs) : AccountPermissions.All;
 }
+
+/// <summary>What is kept of a JWT after it was verified.</summary>
+/// <param name="Issuer">The claim <c>iss</c>.</param>
+/// <param name="Subject">The claim <c>sub</c>; null if the token has none.</param>
+/// <param name="Key">See <see cref="Credential.IssuerKey"/>.</param>
+/// <param name="Rule">See <see cref="Credential.IssuerRule"/>.</param>
+/// <param name="Revision">The revision of the rules by which the token was judged.</param>
+internal sealed record JwtIdentity(string Issuer, string? Subject, long Key, long Rule, long Revision);

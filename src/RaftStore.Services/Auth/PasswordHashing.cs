@@ -182,7 +182,7 @@ internal sealed partial class PasswordHashing : IDisposable
 
         // Hash on the thread pool: the caller may be on a thread that serves sockets.
         await Task.Yield();
-        string hash = account?.Secret is { Length: > 0 } own and not AuthAccount.LockedSecret ? own : _dummyHash.Value;
+        string hash = account is { HasPassword: true } ? account.Secret : _dummyHash.Value;
         bool isCorrect = account is { HasBcryptHash: true }
             ? BCrypt.Net.BCrypt.Verify(password, hash) : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed;
         if (!isCorrect || account is null || password.Length == 0)

@@ -28,6 +28,7 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType UserNotFound = new("user-not-found", "There is no such user", 404);
     public static readonly ProblemType RoleNotFound = new("role-not-found", "There is no such role", 404);
     public static readonly ProblemType TokenNotFound = new("token-not-found", "There is no such token", 404);
+    public static readonly ProblemType IssuerNotFound = new("issuer-not-found", "There is no such issuer", 404);
     public static readonly ProblemType QuotaNotFound = new("quota-not-found", "The prefix has no quota", 404);
     public static readonly ProblemType TooManyQuotas = new("too-many-quotas", "The cluster has as many quotas as it may have", 409);
     public static readonly ProblemType AuthConflict = new("auth-conflict", "The present users, roles and tokens do not allow this", 409);

@@ -12,7 +12,9 @@ internal static class EtcdErrors
     /// <summary>The trailer that tells gRPC's retry logic how many milliseconds to wait (gRFC A6).</summary>
     public const string PushbackKey = "grpc-retry-pushback-ms";
 
-    /// <summary>The trailer that explains <see cref="TooManyRequests"/>.</summary>
+    private const string LoginFailed = "authentication failed";
+
+    /// <summary>The trailer that explains an error whose message must be that of etcd.</summary>
     public const string ReasonKey = "raftstore-reason";
 
     public static RpcException EmptyKey() => Invalid("key is not provided");
@@ -33,11 +35,7 @@ internal static class EtcdErrors
     /// trailers.</summary>
     public static RpcException TooManyRequests(Problem reason) => new(
         Of(StatusCode.ResourceExhausted, "too many requests").Status,
-        new Metadata
-        {
-            Pushback(reason),
-            { ReasonKey, string.Concat(reason.Detail.Select(letter => letter is >= ' ' and <= '~' ? letter : '?')) },
-        });
+        new Metadata { Pushback(reason), ReasonOf(reason) });
 
     /// <summary>The error for a response that does not fit into the memory budget.</summary>
     public static RpcException OfMemory(Problem refused) => refused.Type == ProblemType.Overloaded ? TooManyRequests(refused)
@@ -69,7 +67,12 @@ internal static class EtcdErrors
 
     public static RpcException InvalidAuthManagement() => Invalid("invalid auth management");
 
-    public static RpcException WrongPassword() => Invalid("authentication failed, invalid user ID or password");
+    /// <summary>The error for a refused login. If the password was a JWT, the message says which check it has failed.</summary>
+    public static RpcException WrongPassword(Problem refusal) =>
+        Invalid(refusal.IsTokenInvalid ? $"{LoginFailed}. {refusal.Detail}" : $"{LoginFailed}, invalid user ID or password");
+
+    /// <summary>True for an error of <see cref="WrongPassword"/>.</summary>
+    public static bool IsWrongPassword(global::Grpc.Core.Status status) => status.Detail.Contains(LoginFailed, StringComparison.Ordinal);
 
     public static RpcException Precondition(string message) => Of(StatusCode.FailedPrecondition, message);
 
@@ -114,7 +117,8 @@ internal static class EtcdErrors
             _ when type == ProblemType.MemberNotFound => MemberNotFound(),
             _ when type == ProblemType.NotFound => Of(StatusCode.Unimplemented, "unknown method"),
             _ when type == ProblemType.HostNotAllowed => Of(StatusCode.PermissionDenied, problem.Detail),
-            _ when type == ProblemType.Unauthenticated && problem.IsTokenInvalid => Of(StatusCode.Unauthenticated, "invalid auth token"),
+            _ when type == ProblemType.Unauthenticated && problem.IsTokenInvalid
+                => new(Of(StatusCode.Unauthenticated, "invalid auth token").Status, new Metadata { ReasonOf(problem) }),
             _ when type == ProblemType.Unauthenticated => Invalid("user name is empty"),
             _ when type == ProblemType.AuthConflict => InvalidAuthManagement(),
             _ when type == ProblemType.Forbidden => Of(StatusCode.PermissionDenied, "permission denied"),
@@ -133,6 +137,9 @@ internal static class EtcdErrors
             throw Of(problem);
         }
     }
+
+    private static Metadata.Entry ReasonOf(Problem problem) =>
+        new(ReasonKey, string.Concat(problem.Detail.Select(letter => letter is >= ' ' and <= '~' ? letter : '?')));
 
     private static Metadata.Entry Pushback(Problem problem) => new(PushbackKey, (problem.RetryAfterSeconds * 1000).ToString(CultureInfo.InvariantCulture));
 

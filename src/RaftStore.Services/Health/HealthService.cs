@@ -16,7 +16,8 @@ namespace RaftStore.Services.Health;
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class HealthService(
-    NodeService node, ServerSettings settings, Authenticator authenticator, Authorizer permissions, AuditLog? audit = null, BackupScheduler? backups = null)
+    NodeService node, ServerSettings settings, Authenticator authenticator, Authorizer permissions, IssuerKeys issuers, AuditLog? audit = null,
+    BackupScheduler? backups = null)
 {
     /// <summary>The check that fails while the node cannot serve even stale reads.</summary>
     public const string SerializableRead = "serializable_read";
@@ -59,6 +60,8 @@ internal sealed class HealthService(
             "Replace the files, which the node reloads without a restart. For a CA, see 'Change the CA' in docs/tls.md."),
         new("node_user", Warning, FindMissingNodeUser,
             "Add a user with --no-password and the permission members for its peer certificate, or give it --join-token-file. See 'Nodes' in docs/users.md."),
+        new("issuers", Warning, FindFailingIssuers,
+            "Logins go on with the stored keys, but new keys do not work, and withdrawn ones do not stop. Check the issuer, its URL and its CA."),
     ];
 
     private DateTime Now => node.Host.Time.GetUtcNow().UtcDateTime;
@@ -257,6 +260,9 @@ internal sealed class HealthService(
         Problem? refusal = permissions.Check(new ServiceCallContext(self, RequiredPermission.Members), rules);
         return refusal is null ? null : new("The node could not rejoin after losing its disk, because it has no user that may change the members");
     }
+
+    private HealthFault? FindFailingIssuers() =>
+        string.Join(' ', issuers.Failures) is { Length: > 0 } failures ? new("The keys of an issuer cannot be refreshed", failures) : null;
 
     private HealthFault? FindBadCertificate()
     {

@@ -94,6 +94,9 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.PeerCounters"/>
     public PeerCounters PeerCounters => Machine.PeerCounters;
 
+    /// <inheritdoc cref="NodeHost.OldKeys"/>
+    public OldKeyFinder? OldKeys => Machine.OldKeys;
+
     /// <inheritdoc cref="NodeHost.Faults"/>
     public FaultInjector? Faults => Machine.Faults;
 

@@ -67,6 +67,9 @@ public sealed class DataDirectoryException : StorageException
     /// <summary>True if the directory cannot be created, read or written, as before its volume is mounted. That may pass, so the exit code is 4.</summary>
     public bool IsInaccessible { get; init; }
 
+    /// <summary>True if the file is encrypted with a key that was not given.</summary>
+    public bool IsKeyMissing { get; init; }
+
     /// <summary>The message without the path and the offset.</summary>
     public string Reason { get; }
 

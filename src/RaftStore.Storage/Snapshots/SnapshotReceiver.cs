@@ -1,4 +1,5 @@
 using RaftStore.Raft.Protocol;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
@@ -27,11 +28,11 @@ internal sealed class SnapshotReceiver : IDisposable
     internal long HeldBytes => _file.WrittenBytes;
 
     /// <summary>Continues with the existing file if it begins with <paramref name="header"/>; otherwise starts a new one.</summary>
-    internal static SnapshotReceiver Open(IFileSystem files, string path, ReadOnlySpan<byte> header, SnapshotMetadata metadata)
+    internal static SnapshotReceiver Open(IFileSystem files, string path, ReadOnlySpan<byte> header, SnapshotMetadata metadata, DataKeys keys)
     {
         if (files.FileExists(path))
         {
-            IFile found = files.Open(path, FileOpenMode.ReadWrite);
+            IFile found = EncryptedFile.Open(files.Open(path, FileOpenMode.ReadWrite), path, keys);
             byte[] start = new byte[header.Length];
             if (found.LengthBytes <= metadata.LengthBytes && found.Read(0, start) == start.Length && header.SequenceEqual(start))
             {
@@ -41,7 +42,7 @@ internal sealed class SnapshotReceiver : IDisposable
             found.Dispose();
         }
 
-        return new SnapshotReceiver(DurableFiles.CreateOrReplace(files, path), metadata, foundBytes: 0);
+        return new SnapshotReceiver(EncryptedFile.Create(DurableFiles.CreateOrReplace(files, path), keys), metadata, foundBytes: 0);
     }
 
     /// <summary>True once every byte has been read back and matches its checksums.</summary>

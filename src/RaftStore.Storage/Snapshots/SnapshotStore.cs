@@ -1,4 +1,5 @@
 using RaftStore.Raft.Protocol;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
@@ -13,14 +14,16 @@ public sealed class SnapshotStore
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly ClusterId _cluster;
+    private readonly DataKeys _keys;
     private readonly List<SnapshotFile> _snapshots = [];
     private readonly HashSet<string> _damaged = [];
     private readonly List<string> _reading = [];
     private readonly List<(SnapshotFile Snapshot, IFile File)> _sending = [];
     private SnapshotReceiver? _receiver;
 
-    private SnapshotStore(IFileSystem files, string directory, ClusterId cluster)
+    private SnapshotStore(IFileSystem files, string directory, ClusterId cluster, DataKeys keys)
     {
+        _keys = keys;
         _files = files;
         _directory = directory;
         _cluster = cluster;
@@ -28,20 +31,20 @@ public sealed class SnapshotStore
 
     /// <summary>Opens or creates the directory, and removes unfinished files. A partly received snapshot is kept, so that its transfer can resume. Each
     /// snapshot's header and trailer are checked now; its content is checked when it is read.</summary>
-    /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not a valid snapshot of this cluster.</exception>
-    public static SnapshotStore Open(IFileSystem files, string directory, ClusterId cluster)
+    /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not one of this cluster, or needs a missing key.</exception>
+    public static SnapshotStore Open(IFileSystem files, string directory, ClusterId cluster, DataKeys? keys = null)
     {
-        SnapshotStore store = OpenReadOnly(files, directory, cluster);
+        SnapshotStore store = OpenReadOnly(files, directory, cluster, keys);
         store.PrepareForWriting();
         return store;
     }
 
     /// <summary>Opens an existing directory for reading only: nothing in it is removed or synced.</summary>
     /// <param name="skipsDamaged">True to leave out the files whose header or trailer is damaged.</param>
-    /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not a valid snapshot of this cluster.</exception>
-    public static SnapshotStore OpenReadOnly(IFileSystem files, string directory, ClusterId cluster, bool skipsDamaged = false)
+    /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not one of this cluster, or needs a missing key.</exception>
+    public static SnapshotStore OpenReadOnly(IFileSystem files, string directory, ClusterId cluster, DataKeys? keys = null, bool skipsDamaged = false)
     {
-        SnapshotStore store = new(files, directory, cluster);
+        SnapshotStore store = new(files, directory, cluster, keys ?? DataKeys.None);
         foreach (string name in files.DirectoryExists(directory) ? files.ListFiles(directory).Where(SnapshotFormat.IsSnapshotName) : [])
         {
             try
@@ -65,7 +68,9 @@ public sealed class SnapshotStore
             DurableFiles.CreateDirectory(_files, _directory);
         }
 
-        DurableFiles.DeleteTemporaries(_files, _directory, kept: SnapshotReceiver.Name);
+        string received = PathOf(SnapshotReceiver.Name);
+        bool canResume = _files.FileExists(received) && EncryptedFile.KeyOf(_files, received) == _keys.Current;
+        DurableFiles.DeleteTemporaries(_files, _directory, kept: canResume ? SnapshotReceiver.Name : null);
 
         // If a process was killed right after the rename, the snapshot's name may not be durable. The snapshot's name must be durable before the log is purged.
         _files.SyncDirectory(_directory);
@@ -87,7 +92,7 @@ public sealed class SnapshotStore
     public SnapshotFileWriter Create(SnapshotMetadata metadata, bool hasSha256 = true)
     {
         string temporaryName = SnapshotFormat.NameOf(metadata.LastIncluded) + DurableFiles.TemporarySuffix;
-        IFile file = DurableFiles.CreateOrReplace(_files, PathOf(temporaryName));
+        IFile file = EncryptedFile.Create(DurableFiles.CreateOrReplace(_files, PathOf(temporaryName)), _keys);
         try
         {
             return new SnapshotFileWriter(this, file, temporaryName, _cluster, metadata, hasSha256);
@@ -104,7 +109,7 @@ public sealed class SnapshotStore
     public SnapshotFileReader OpenContent(SnapshotFile snapshot)
     {
         string path = PathOf(snapshot.FileName);
-        IFile file = _files.Open(path, FileOpenMode.Read);
+        IFile file = OpenForReading(path);
         _reading.Add(snapshot.FileName);
         return new SnapshotFileReader(file, path, _cluster, () => _reading.Remove(snapshot.FileName));
     }
@@ -120,7 +125,7 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Reads raw bytes of a snapshot file, for sending. The file stays open between calls. The file is closed after its last byte is read, or when too
+    /// <summary>Reads a snapshot file, decrypted, for sending. The file stays open between calls. The file is closed after its last byte is read, or when too
     /// many files are open. <see cref="DeleteOlder"/> also closes files that are no longer being sent.</summary>
     /// <returns>The number of bytes read; fewer than requested only at the end of the file.</returns>
     public int ReadRaw(SnapshotFile snapshot, long offsetBytes, Span<byte> target)
@@ -133,7 +138,7 @@ public sealed class SnapshotStore
                 CloseSending(0);
             }
 
-            _sending.Add((snapshot, _files.Open(PathOf(snapshot.FileName), FileOpenMode.Read)));
+            _sending.Add((snapshot, OpenForReading(PathOf(snapshot.FileName))));
             position = _sending.Count - 1;
         }
 
@@ -160,7 +165,7 @@ public sealed class SnapshotStore
 
         try
         {
-            _receiver ??= SnapshotReceiver.Open(_files, PathOf(SnapshotReceiver.Name), SnapshotFormat.EncodeHeader(_cluster, metadata), metadata);
+            _receiver ??= SnapshotReceiver.Open(_files, PathOf(SnapshotReceiver.Name), SnapshotFormat.EncodeHeader(_cluster, metadata), metadata, _keys);
             _receiver.Add(offsetBytes, chunk);
             return _receiver.HeldBytes;
         }
@@ -192,7 +197,7 @@ public sealed class SnapshotStore
     private SnapshotFileReader OpenExpected(SnapshotMetadata metadata, SnapshotReceiver receiver)
     {
         string path = PathOf(SnapshotReceiver.Name);
-        SnapshotFileReader reader = new(_files.Open(path, FileOpenMode.Read), path, _cluster, onClose: null, onVerified: () => receiver.IsVerified = true);
+        SnapshotFileReader reader = new(OpenForReading(path), path, _cluster, onClose: null, onVerified: () => receiver.IsVerified = true);
         if (SnapshotFormat.EncodeHeader(_cluster, reader.Metadata).AsSpan().SequenceEqual(SnapshotFormat.EncodeHeader(_cluster, metadata)))
         {
             return reader;
@@ -277,7 +282,7 @@ public sealed class SnapshotStore
         string name = SnapshotFormat.NameOf(metadata.LastIncluded);
         if (_snapshots.Find(existing => existing.FileName == name) is { } same)
         {
-            if (!replaces && !_damaged.Remove(name))
+            if (!replaces && !_damaged.Remove(name) && same.Key == _keys.Current)
             {
                 // Two snapshots with the same last entry have the same content. Keep the existing file, which may be open for sending.
                 Drop(temporaryName);
@@ -299,7 +304,7 @@ public sealed class SnapshotStore
 
         _files.Rename(PathOf(temporaryName), PathOf(name));
         _files.SyncDirectory(_directory);
-        SnapshotFile snapshot = new(metadata, name);
+        SnapshotFile snapshot = new(metadata, name, _keys.Current);
         _snapshots.Add(snapshot);
         _snapshots.Sort((left, right) => string.CompareOrdinal(left.FileName, right.FileName));
         return snapshot;
@@ -317,10 +322,12 @@ public sealed class SnapshotStore
 
     private string PathOf(string name) => DurableFiles.Combine(_directory, name);
 
+    private IFile OpenForReading(string path) => EncryptedFile.Open(_files.Open(path, FileOpenMode.Read), path, _keys);
+
     private SnapshotFile Inspect(string name)
     {
         string path = PathOf(name);
-        using SnapshotFileReader reader = new(_files.Open(path, FileOpenMode.Read), path, _cluster);
+        using SnapshotFileReader reader = new(OpenForReading(path), path, _cluster);
         if (SnapshotFormat.NameOf(reader.Metadata.LastIncluded) != name)
         {
             throw new DataDirectoryException(path, 24,
@@ -328,7 +335,7 @@ public sealed class SnapshotStore
                 + $"old name");
         }
 
-        return new SnapshotFile(reader.Metadata, name);
+        return new SnapshotFile(reader.Metadata, name, EncryptedFile.KeyOf(_files, path));
     }
 
     private SnapshotReceiver CompletedReceiver(SnapshotMetadata metadata)

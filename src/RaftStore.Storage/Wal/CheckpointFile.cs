@@ -13,7 +13,7 @@ public readonly record struct Checkpoint(EntryId Entry, UInt128 StateHash);
 /// <code>
 ///  0  i64   index
 ///  8  i64   term
-/// 16  u128  state hash
+/// 16  u128  state hash; with encryption, see DataKeys.Conceal
 /// </code>
 /// </remarks>
 public sealed class CheckpointFile : IDisposable
@@ -74,6 +74,9 @@ public sealed class CheckpointFile : IDisposable
             throw;
         }
     }
+
+    /// <summary>Erases both slots durably.</summary>
+    internal void Clear() => _slots.WriteBothDurably(new byte[DoubleBufferedFile.PayloadBytes]);
 
     internal void Write(Checkpoint checkpoint)
     {

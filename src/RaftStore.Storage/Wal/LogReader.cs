@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
@@ -18,13 +19,15 @@ public sealed class LogReader
 
     private readonly IFileSystem _files;
     private readonly string _directory;
+    private readonly DataKeys _keys;
     private readonly Dictionary<EntryId, RecordCursor> _cursors = [];
     private volatile SegmentMap _map;
     private long _followedChanges = -1;
 
-    internal LogReader(IFileSystem files, string directory)
+    internal LogReader(IFileSystem files, string directory, DataKeys keys)
     {
         _files = files;
+        _keys = keys;
         _directory = directory;
         _map = new SegmentMap(EntryId.Zero, [], [], 0);
     }
@@ -121,7 +124,7 @@ public sealed class LogReader
         /// <returns>False if reading must continue in the next segment.</returns>
         private bool ReadSegment(long sequence, bool isLast)
         {
-            using SegmentReader reader = new(log._files, log._directory, sequence);
+            using SegmentReader reader = new(log._files, log._directory, sequence, log._keys);
             if (_cursor.Position.Segment != sequence)
             {
                 Begin(reader);

@@ -1,3 +1,4 @@
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
@@ -18,6 +19,7 @@ public sealed class LogSalvage
     private readonly string _directory;
     private readonly ClusterId _cluster;
     private readonly EntryId _snapshot;
+    private readonly DataKeys _keys;
     private readonly List<long> _segments;
     private LogReplay _replay;
     private uint? _chain;
@@ -25,8 +27,9 @@ public sealed class LogSalvage
     private LogPosition _end;
     private long _commitIndex;
 
-    private LogSalvage(IFileSystem files, string directory, ClusterId cluster, EntryId snapshot)
+    private LogSalvage(IFileSystem files, string directory, ClusterId cluster, EntryId snapshot, DataKeys keys)
     {
+        _keys = keys;
         _files = files;
         _directory = directory;
         _cluster = cluster;
@@ -38,9 +41,9 @@ public sealed class LogSalvage
     /// <summary>Reads the entries after a snapshot, up to the first damage that the snapshot does not cover.</summary>
     /// <param name="committed">Receives the batches that are known to be committed, in order. The result has the remaining ones.</param>
     /// <param name="lost">Then receives the intact batches beyond the damage, which cannot be used.</param>
-    /// <exception cref="DataDirectoryException">A file belongs to another cluster, or has a newer format.</exception>
+    /// <exception cref="DataDirectoryException">A file belongs to another cluster, has a newer format, or needs a missing key.</exception>
     public static SalvagedLog Read(IFileSystem files, string directory, ClusterId cluster, EntryId snapshot, Action<EntryBatch> committed,
-        Action<EntryBatch> lost)
+        Action<EntryBatch> lost, DataKeys? keys = null)
     {
         HardState? hardState = ReadIfIntact(files, directory, HardStateFile.Name, () =>
         {
@@ -55,7 +58,7 @@ public sealed class LogSalvage
         DurableLogEnd end = recordedEnd ?? DurableLogEndFile.Beginning;
 
         // The recovered cluster is a new one, so it needs no vote of the old.
-        LogSalvage salvage = new(files, directory, cluster, snapshot);
+        LogSalvage salvage = new(files, directory, cluster, snapshot, keys ?? DataKeys.None);
         RecoveredLog log = salvage.ReadUsable(hardState ?? default, committed);
         long lastIndex = log.Batches.Count > 0 ? log.Batches[^1].LastIndex : log.Base.Index;
         long lastKnownIndex = Math.Max(end.LastIndex, salvage.ReadLost(lastIndex, lost));
@@ -111,7 +114,7 @@ public sealed class LogSalvage
     {
         foreach (long sequence in _segments)
         {
-            using SegmentReader reader = new(_files, _directory, sequence);
+            using SegmentReader reader = new(_files, _directory, sequence, _keys);
             if (!TryEnter(reader))
             {
                 continue;
@@ -194,7 +197,7 @@ public sealed class LogSalvage
     {
         foreach (long sequence in _segments.Where(sequence => sequence >= _end.Segment))
         {
-            using SegmentReader reader = new(_files, _directory, sequence);
+            using SegmentReader reader = new(_files, _directory, sequence, _keys);
             foreach (ScannedRecord record in IntactRecords(reader, sequence == _end.Segment ? _end.OffsetBytes : SegmentHeader.Bytes, lastIndex))
             {
                 if (record.Batch is { } batch && batch.FirstIndex > lastIndex && record.Header.Epoch >= _epoch)

@@ -1,3 +1,4 @@
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
@@ -68,12 +69,15 @@ internal sealed class LogScanner
     private readonly ClusterId _cluster;
     private readonly DurableLogEnd _durable;
     private readonly long _wantedAfter;
+    private readonly DataKeys _keys;
     private readonly ReplayBuffer? _replayBuffer;
     private readonly List<long> _sequences;
     private bool _passedDurableEnd;
 
-    private LogScanner(IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, ReplayBuffer? replayBuffer)
+    private LogScanner(IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, ReplayBuffer? replayBuffer,
+        DataKeys keys)
     {
+        _keys = keys;
         _files = files;
         _directory = directory;
         _cluster = cluster;
@@ -91,12 +95,12 @@ internal sealed class LogScanner
     /// <param name="earlier">An earlier scan with the same arguments, to continue from if possible.</param>
     /// <param name="replayBuffer">Delivers committed entries during the scan. Without a replay buffer, all batches after the index
     /// <paramref name="wantedAfter"/> stay in memory.</param>
-    /// <exception cref="DataDirectoryException">Durable data is damaged or missing.</exception>
+    /// <exception cref="DataDirectoryException">Durable data is damaged or missing, or needs a missing key.</exception>
     internal static ScannedLog Scan(
         IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
-        CachedLogScan? earlier = null, ReplayBuffer? replayBuffer = null)
+        CachedLogScan? earlier = null, ReplayBuffer? replayBuffer = null, DataKeys? keys = null)
     {
-        LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, replayBuffer);
+        LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, replayBuffer, keys ?? DataKeys.None);
         List<(long Sequence, SegmentHeader Header, uint Crc)> started = scanner.FindSegmentsInUse();
         ScannedLog log;
         int scanned = 0;
@@ -176,7 +180,7 @@ internal sealed class LogScanner
             return null;
         }
 
-        using SegmentReader reader = new(_files, _directory, sequence, SegmentHeader.Bytes);
+        using SegmentReader reader = new(_files, _directory, sequence, _keys, SegmentHeader.Bytes);
         if (!SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out ushort format))
         {
             return null;
@@ -210,8 +214,9 @@ internal sealed class LogScanner
                 + $"{header.Before}, offset {header.PreviousEndBytes}");
         }
 
-        using SegmentReader reader = new(_files, _directory, header.Sequence);
-        LogSegment segment = new(header.Sequence, reader.LengthBytes, extent.Last.Index);
+        using SegmentReader reader = new(_files, _directory, header.Sequence, _keys);
+        _keys.Demand(header.Key, reader.Path);
+        LogSegment segment = new(header.Sequence, reader.LengthBytes, extent.Last.Index, header.Key);
         log.Segments.Add(segment);
         log.Chain = headerCrc;
         log.End = new LogPosition(header.Sequence, SegmentHeader.Bytes);
@@ -249,7 +254,7 @@ internal sealed class LogScanner
     /// <summary>Continues where an earlier scan ended.</summary>
     private void Resume(ScannedLog log, SegmentHeader? next)
     {
-        using SegmentReader reader = new(_files, _directory, log.End.Segment);
+        using SegmentReader reader = new(_files, _directory, log.End.Segment, _keys);
         log.Segments[^1].FileBytes = reader.LengthBytes;
         log.TornBytes = 0;
         log.Spares.Clear();
@@ -370,7 +375,7 @@ internal sealed class LogScanner
         long spare = log.Spares[0];
         if (earlier is not { } same || log.Spare.Sequence != spare || !same.IsUnchanged(WalDirectory.SegmentPath(_directory, spare), long.MaxValue))
         {
-            using SegmentReader reader = new(_files, _directory, spare);
+            using SegmentReader reader = new(_files, _directory, spare, _keys);
             log.Spare = (spare, TailScanResult.Collect(reader, 0, SpareEvidenceBytes, _durable.Epoch));
         }
 

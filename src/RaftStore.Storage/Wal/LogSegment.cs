@@ -1,8 +1,13 @@
+using RaftStore.Storage.Encryption;
+
 namespace RaftStore.Storage.Wal;
 
 /// <summary>A segment that was started and not yet purged.</summary>
-internal sealed class LogSegment(long sequence, long fileBytes, long lastIndex)
+internal sealed class LogSegment(long sequence, long fileBytes, long lastIndex, DataKeyId key)
 {
+    /// <summary>The key that encrypts the segment's batches.</summary>
+    internal DataKeyId Key { get; } = key;
+
     /// <summary>The sequence number in the segment's file name.</summary>
     internal long Sequence { get; } = sequence;
 

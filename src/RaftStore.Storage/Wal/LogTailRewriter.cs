@@ -1,3 +1,4 @@
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
@@ -16,7 +17,7 @@ internal static class LogTailRewriter
     /// <param name="end">The end of the log, as found by the scan.</param>
     /// <param name="endChain">The checksum of the last record before the end of the log.</param>
     /// <exception cref="StorageIoException">The log could not be made durable, and must not be used.</exception>
-    internal static void MakeDurable(IFileSystem files, string directory, LogPosition noted, LogPosition end, uint endChain)
+    internal static void MakeDurable(IFileSystem files, string directory, LogPosition noted, LogPosition end, uint endChain, DataKeys keys)
     {
         if (noted == end)
         {
@@ -31,7 +32,7 @@ internal static class LogTailRewriter
             file.DataSync();
         }
 
-        CheckUnchanged(files, directory, end, endChain);
+        CheckUnchanged(files, directory, end, endChain, keys);
     }
 
     private static void Rewrite(IFile file, long endBytes)
@@ -48,9 +49,9 @@ internal static class LogTailRewriter
 
     /// <summary>Checks that the disk now holds the bytes that were read at startup. The kernel may evict a page that it considers clean at any time, and later
     /// reads then return the older bytes from the disk.</summary>
-    private static void CheckUnchanged(IFileSystem files, string directory, LogPosition end, uint endChain)
+    private static void CheckUnchanged(IFileSystem files, string directory, LogPosition end, uint endChain, DataKeys keys)
     {
-        using SegmentReader reader = new(files, directory, end.Segment);
+        using SegmentReader reader = new(files, directory, end.Segment, keys);
         LogPosition position = new(end.Segment, SegmentHeader.Bytes);
         bool isWhole = SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out _, out uint chain, out _);
         while (isWhole && position < end)

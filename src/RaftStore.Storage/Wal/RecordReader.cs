@@ -47,7 +47,8 @@ internal static class RecordReader
         bool isValid = header.Epoch <= maxEpoch && header.CommitIndex >= 0 && header.ProvenDurable <= position
             && header.Kind switch
             {
-                RecordKind.Batch => header.BodyBytes is >= EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes and <= EntryBatch.MaxLengthBytes,
+                RecordKind.Batch => IsBatchLength(header.BodyBytes),
+                RecordKind.EncryptedBatch => IsBatchLength((long)header.BodyBytes - RecordCipher.OverheadBytes),
                 RecordKind.Truncate or RecordKind.Reset => header.BodyBytes == RecordHeader.EntryIdBytes,
                 _ => false,
             };
@@ -57,7 +58,33 @@ internal static class RecordReader
         }
 
         // The length has now been validated, so it is safe to allocate.
-        return header.Kind == RecordKind.Batch ? ReadBatch(reader, header, crc, wantedAfter, out record) : ReadEntryId(reader, header, crc, out record);
+        return header.Kind switch
+        {
+            RecordKind.Batch => ReadBatch(reader, header, crc, wantedAfter, out record),
+            RecordKind.EncryptedBatch => ReadEncryptedBatch(reader, header, crc, wantedAfter, out record),
+            _ => ReadEntryId(reader, header, crc, out record),
+        };
+    }
+
+    private static bool IsBatchLength(long bytes) => bytes is >= EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes and <= EntryBatch.MaxLengthBytes;
+
+    /// <summary>Only the checksum of the ciphertext can show a torn write. A record that passes it was written completely.</summary>
+    private static RecordScanResult ReadEncryptedBatch(SegmentReader reader, RecordHeader header, uint crc, long wantedAfter, out ScannedRecord record)
+    {
+        record = default;
+        ReadOnlySpan<byte> body = reader.PeekAll(header.Position.OffsetBytes + RecordHeader.Bytes, (int)header.BodyBytes);
+        if (body.Length < header.BodyBytes || Crc32C.Compute(body) != header.BodyCrc)
+        {
+            return RecordScanResult.DamagedBody;
+        }
+
+        if (!EntryBatch.TryCopy(reader.Cipher.Decrypt(header, body, reader.Path), wantedAfter, out EntryRange entries, out EntryBatch? batch))
+        {
+            return RecordScanResult.NotAuthentic;
+        }
+
+        record = new ScannedRecord(header with { Kind = RecordKind.Batch }, crc, entries, batch, default);
+        return RecordScanResult.Record;
     }
 
     private static RecordScanResult ReadBatch(SegmentReader reader, RecordHeader header, uint crc, long wantedAfter, out ScannedRecord record)

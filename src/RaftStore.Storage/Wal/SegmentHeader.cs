@@ -1,3 +1,5 @@
+using RaftStore.Storage.Encryption;
+
 namespace RaftStore.Storage.Wal;
 
 /// <summary>The header of a segment that has been started. A file without a valid header for its own sequence number is a spare.</summary>
@@ -15,10 +17,11 @@ namespace RaftStore.Storage.Wal;
 /// 40  i64  term of that entry
 /// 48  u64  end offset of the previous segment, which is durable up to that offset; 0 for the first segment
 /// 56  u32  epoch: how many times the log had been opened
-/// 60  u32  zero
+/// 60  u32  id of the key that encrypts all batches in this file; 0 for plaintext
 /// </code>
 /// </remarks>
-internal readonly record struct SegmentHeader(ClusterId Cluster, long Sequence, uint Chain, EntryId Before, long PreviousEndBytes, uint Epoch)
+internal readonly record struct SegmentHeader(
+    ClusterId Cluster, long Sequence, uint Chain, EntryId Before, long PreviousEndBytes, uint Epoch, DataKeyId Key = default)
 {
     internal const int Bytes = 64;
     internal const ushort KnownFormat = 1;
@@ -42,6 +45,7 @@ internal readonly record struct SegmentHeader(ClusterId Cluster, long Sequence, 
         BinaryPrimitives.WriteInt64LittleEndian(target[40..], Before.Term);
         BinaryPrimitives.WriteInt64LittleEndian(target[48..], PreviousEndBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(target[56..], Epoch);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[60..], Key.Value);
         uint crc = Crc32C.Compute(target[4..Bytes]);
         BinaryPrimitives.WriteUInt32LittleEndian(target, crc);
         return crc;
@@ -73,7 +77,8 @@ internal readonly record struct SegmentHeader(ClusterId Cluster, long Sequence, 
             BinaryPrimitives.ReadUInt32LittleEndian(source[12..]),
             new EntryId(BinaryPrimitives.ReadInt64LittleEndian(source[32..]), BinaryPrimitives.ReadInt64LittleEndian(source[40..])),
             BinaryPrimitives.ReadInt64LittleEndian(source[48..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(source[56..]));
+            BinaryPrimitives.ReadUInt32LittleEndian(source[56..]),
+            new DataKeyId(BinaryPrimitives.ReadUInt32LittleEndian(source[60..])));
         return true;
     }
 }

@@ -151,7 +151,18 @@ internal sealed class SegmentPool
 
     /// <summary>Recycles a segment whose entries are no longer needed. The segment becomes a spare, or is removed if there are enough spares. The caller must
     /// sync the directory before it uses a spare.</summary>
-    internal void Recycle(LogSegment segment) => Keep(segment.Sequence, segment.FileBytes);
+    internal void Recycle(LogSegment segment)
+    {
+        // A recycled file keeps its old bytes, so it must stay with one key.
+        if (segment.Key == _options.Keys.Current)
+        {
+            Keep(segment.Sequence, segment.FileBytes);
+        }
+        else
+        {
+            _files.Delete(WalDirectory.SegmentPath(_directory, segment.Sequence));
+        }
+    }
 
     /// <summary>Closes all open files.</summary>
     internal void Close() => EndBuilding();

@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
@@ -17,8 +18,9 @@ internal sealed class SegmentReader : IDisposable
 
     /// <summary>Opens a segment.</summary>
     /// <param name="windowBytes">How much to read at a time; use less than the default if only the start is needed.</param>
-    internal SegmentReader(IFileSystem files, string directory, long sequence, int windowBytes = WindowBytes)
+    internal SegmentReader(IFileSystem files, string directory, long sequence, DataKeys keys, int windowBytes = WindowBytes)
     {
+        Cipher = new RecordCipher(keys);
         _windowBytes = windowBytes;
         _window = ArrayPool<byte>.Shared.Rent(windowBytes);
         Path = WalDirectory.SegmentPath(directory, sequence);
@@ -28,6 +30,8 @@ internal sealed class SegmentReader : IDisposable
     }
 
     internal string Path { get; }
+
+    internal RecordCipher Cipher { get; }
 
     /// <summary>The sequence number in the segment's file name.</summary>
     internal long Sequence { get; }
@@ -65,6 +69,7 @@ internal sealed class SegmentReader : IDisposable
     public void Dispose()
     {
         _file.Dispose();
+        Cipher.Dispose();
         if (!_isDisposed)
         {
             _isDisposed = true;

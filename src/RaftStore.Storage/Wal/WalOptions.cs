@@ -1,8 +1,13 @@
+using RaftStore.Storage.Encryption;
+
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The size settings of a write-ahead log.</summary>
-public sealed class WalOptions
+/// <summary>The settings of a write-ahead log.</summary>
+public sealed record WalOptions
 {
+    /// <summary>The keys that encrypt and decrypt the entries.</summary>
+    public DataKeys Keys { get; init; } = DataKeys.None;
+
     /// <summary>The size of a segment file in bytes: a power of two, at least 64 KiB. A segment should be several times as large as the largest batch. A batch
     /// that is larger than a segment extends the segment's file, using disk space that was not preallocated.</summary>
     public int SegmentBytes { get; init; } = 64 << 20;

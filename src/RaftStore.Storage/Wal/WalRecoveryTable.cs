@@ -20,6 +20,9 @@ internal enum RecordScanResult
 
     /// <summary>An intact, chained record of a kind that this version never writes.</summary>
     Unknown,
+
+    /// <summary>An intact, chained record that its key cannot decrypt.</summary>
+    NotAuthentic,
 }
 
 /// <summary>The action that startup takes after scanning a record.</summary>
@@ -62,6 +65,7 @@ internal static class WalRecoveryTable
         new(RecordScanResult.DamagedBody, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the body of a durable record is damaged"),
         new(RecordScanResult.Unknown, RecoveryVerdict.Unsupported, RecoveryVerdict.Unsupported,
             "an intact record has a kind that this version does not know"),
+        new(RecordScanResult.NotAuthentic, RecoveryVerdict.Corrupt, RecoveryVerdict.Corrupt, "an encrypted record was changed together with its checksum"),
     ];
 
     internal static WalRecoveryTableRow RuleFor(RecordScanResult found) => Rules[(int)found];

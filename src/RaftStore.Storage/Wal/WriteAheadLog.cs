@@ -1,5 +1,6 @@
 using System.Runtime.ExceptionServices;
 using RaftStore.Raft.State;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
@@ -17,6 +18,7 @@ public sealed class WriteAheadLog : IDisposable
     private readonly DurableLogEndFile _durable;
     private readonly SegmentWriter _writer;
     private readonly SegmentPool _pool;
+    private readonly RecordCipher _cipher;
     private readonly List<LogSegment> _segments;
     private readonly LogMetadata _extent;
     private readonly uint _epoch;
@@ -41,13 +43,15 @@ public sealed class WriteAheadLog : IDisposable
         _durableEnd = scanned.End;
         _writer = new SegmentWriter(options.SegmentBytes);
         _pool = new SegmentPool(files, directory, options, _segments.Count > 0 ? _segments[^1].Sequence + 1 : 1);
-        Reader = new LogReader(files, directory);
+        _cipher = new RecordCipher(options.Keys);
+        Reader = new LogReader(files, directory, options.Keys);
     }
 
     /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>. The
     /// <paramref name="snapshot"/> argument is the last entry in the newest valid snapshot, or (0, 0) if there is none.</summary>
     /// <param name="sink">Receives committed entries while they are read; if null, all entries are returned in <paramref name="recovered"/>.</param>
-    /// <exception cref="DataDirectoryException">The log is damaged, is from another cluster, has a newer format, or starts after the snapshot ends.</exception>
+    /// <exception cref="DataDirectoryException">The log is damaged, is from another cluster, has a newer format, needs a missing key, or starts after the
+    /// snapshot ends.</exception>
     public static WriteAheadLog Open(
         IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, out RecoveredLog recovered, ReplaySink? sink = null)
     {
@@ -63,7 +67,7 @@ public sealed class WriteAheadLog : IDisposable
             durable = DurableLogEndFile.Open(files, directory, cluster);
             ScannedLog scanned = LogScanner.Scan(
                 files, directory, cluster, durable.Value, snapshot.Index, hardState.Value.Term, LengthStepBytes(options),
-                    replayBuffer: BufferFor(snapshot, sink, options));
+                    replayBuffer: BufferFor(snapshot, sink, options), keys: options.Keys);
             bool continuesFromSnapshot = ContinuesFrom(snapshot, scanned, directory);
             List<EntryBatch> batches = continuesFromSnapshot ? scanned.Replay.After(snapshot.Index) : [];
             sink?.BeforeOpening?.Invoke(batches);
@@ -91,7 +95,7 @@ public sealed class WriteAheadLog : IDisposable
         using DurableLogEndFile durable = DurableLogEndFile.Open(files, directory, cluster);
         ScannedLog scanned = LogScanner.Scan(
             files, directory, cluster, durable.Value, snapshot.Index, hardState.Value.Term, LengthStepBytes(options),
-                replayBuffer: BufferFor(snapshot, sink, options));
+                replayBuffer: BufferFor(snapshot, sink, options), keys: options.Keys);
         List<EntryBatch> batches = ContinuesFrom(snapshot, scanned, directory) ? scanned.Replay.After(snapshot.Index) : [];
         return RecoveredLog.Of(scanned, hardState.Value, snapshot, batches);
     }
@@ -111,6 +115,10 @@ public sealed class WriteAheadLog : IDisposable
 
     /// <summary>Bytes of records that no snapshot covers. The log's growth since the last snapshot determines when the next snapshot is taken.</summary>
     public long LengthBytes => _extent.LengthBytes;
+
+    /// <summary>The last entry in a segment that does not have the current key; null if there is no such segment. Once a snapshot covers that entry, those
+    /// segments are deleted.</summary>
+    public long? LastIndexOfOldKeys => _segments.FindLast(segment => segment.Key != _options.Keys.Current)?.LastIndex;
 
     /// <summary>The index of the last entry that is known to be in a snapshot.</summary>
     internal long CoveredIndex => _extent.CoveredIndex;
@@ -181,16 +189,18 @@ public sealed class WriteAheadLog : IDisposable
 
     /// <summary>Overwrites the state hash checkpoint, without syncing its file.</summary>
     /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
-    internal void Write(Checkpoint checkpoint) => _checkpoint!.Write(checkpoint);
+    internal void Write(Checkpoint checkpoint) =>
+        _checkpoint!.Write(checkpoint == default ? default : checkpoint with { StateHash = _options.Keys.Conceal(checkpoint.StateHash) });
 
     /// <summary>Call this when a durable snapshot covers the entries up to <paramref name="index"/>. A segment is recycled if the snapshot covers all of its
-    /// entries. Entries after <paramref name="neededAfter"/> are kept for followers, up to <see cref="WalOptions.MaxRetainedBytes"/>. The caller must sync all
-    /// appended entries first.</summary>
+    /// entries. Entries after <paramref name="neededAfter"/> are kept for followers, up to <see cref="WalOptions.MaxRetainedBytes"/>, unless they have an
+    /// old key. The caller must sync all appended entries first.</summary>
     public void Purge(long index, long neededAfter = long.MaxValue)
     {
         CheckUsable();
         Invariant.Check(!_writer.IsDirty, $"the log cannot be purged up to {index} between an append and its sync");
         _extent.Cover(index);
+        neededAfter = Math.Max(neededAfter, LastIndexOfOldKeys ?? 0);
         index = Math.Min(index, Math.Max(neededAfter, _extent.IndexBefore(_options.RetainedBytes(_files.FreeBytes(_directory) + _extent.HeldBytes))));
         _extent.Purge(index);
         int count = 0;
@@ -261,6 +271,7 @@ public sealed class WriteAheadLog : IDisposable
         _failure ??= new ObjectDisposedException(nameof(WriteAheadLog));
         _writer.Close();
         _pool.Close();
+        _cipher.Dispose();
         _checkpoint?.Dispose();
         _durable.Dispose();
         _hardState.Dispose();
@@ -288,7 +299,7 @@ public sealed class WriteAheadLog : IDisposable
         // The bytes just read may exist only in the page cache, even if their pages are marked clean.
         if (_segments.Count > 0)
         {
-            LogTailRewriter.MakeDurable(_files, _directory, _durable.Value.Position, scanned.End, scanned.Chain);
+            LogTailRewriter.MakeDurable(_files, _directory, _durable.Value.Position, scanned.End, scanned.Chain, _options.Keys);
             _writer.Use(_files.Open(WalDirectory.SegmentPath(_directory, _segments[^1].Sequence), FileOpenMode.ReadWrite), scanned.End.OffsetBytes);
         }
 
@@ -305,10 +316,14 @@ public sealed class WriteAheadLog : IDisposable
 
         // The new epoch is durable before any record uses it, so bytes that an earlier process wrote past the end are never mistaken for new records.
         _durable.WriteBothDurably(new DurableLogEnd(_durableEnd, _chain, _extent.Last.Index, _epoch));
-        _pool.Adopt(scanned.Spares);
-        foreach (long sequence in scanned.Leftovers)
+        if ((_segments.LastOrDefault()?.Key ?? DataKeyId.None) == _options.Keys.Current)
         {
-            _files.Delete(WalDirectory.SegmentPath(_directory, sequence));
+            _pool.Adopt(scanned.Spares);
+            DeleteSegments(scanned.Leftovers);
+        }
+        else
+        {
+            ChangeKey(scanned);
         }
 
         if (_segments.Count == 0)
@@ -325,11 +340,30 @@ public sealed class WriteAheadLog : IDisposable
         Purge(snapshot.Index);
     }
 
+    /// <summary>Continues the log with the current key. The spares and the checkpoint always belong to the key of the last segment, so they are gone before
+    /// the next segment begins. After a crash in between, the next start does this again.</summary>
+    private void ChangeKey(ScannedLog scanned)
+    {
+        DeleteSegments([.. scanned.Leftovers, .. scanned.Spares]);
+        _files.SyncDirectory(_directory);
+        _checkpoint!.Clear();
+        BeginNextSegment();
+        Sync();
+    }
+
+    private void DeleteSegments(List<long> sequences)
+    {
+        foreach (long sequence in sequences)
+        {
+            _files.Delete(WalDirectory.SegmentPath(_directory, sequence));
+        }
+    }
+
     private void AppendEntryId(RecordKind kind, EntryId id, long commitIndex)
     {
         Span<byte> body = stackalloc byte[RecordHeader.EntryIdBytes];
         RecordHeader.EncodeEntryId(body, id);
-        AppendRecord(kind, body, Crc32C.Compute(body), commitIndex);
+        AppendRecord(NextHeader(kind, body.Length, commitIndex) with { BodyCrc = Crc32C.Compute(body) }, body);
         if (kind == RecordKind.Reset)
         {
             _extent.Reset(id);
@@ -349,25 +383,41 @@ public sealed class WriteAheadLog : IDisposable
     {
         Invariant.Check(batch.FirstIndex == _extent.Last.Index + 1 && batch.Term >= _extent.Last.Term, $"batch {batch} does not follow entry {_extent.Last}");
         Invariant.Check(batch.Term <= _hardState.Value.Term, $"batch {batch} is of a later term than the durable one, {_hardState.Value.Term}");
-        AppendRecord(RecordKind.Batch, batch.Bytes.Span, batch.Crc, commitIndex);
-        _extent.Append(batch.Range, RecordHeader.RecordBytes((uint)batch.LengthBytes));
+        RecordHeader header;
+        if (_options.Keys.Current == DataKeyId.None)
+        {
+            header = NextHeader(RecordKind.Batch, batch.LengthBytes, commitIndex);
+            AppendRecord(header with { BodyCrc = batch.Crc }, batch.Bytes.Span);
+        }
+        else
+        {
+            header = NextHeader(RecordKind.EncryptedBatch, batch.LengthBytes + RecordCipher.OverheadBytes, commitIndex);
+            ReadOnlySpan<byte> body = _cipher.Encrypt(header, batch.Bytes.Span);
+            AppendRecord(header with { BodyCrc = Crc32C.Compute(body) }, body);
+        }
+
+        _extent.Append(batch.Range, RecordHeader.RecordBytes(header.BodyBytes));
         _segments[^1].LastIndex = batch.LastIndex;
     }
 
-    private void AppendRecord(RecordKind kind, ReadOnlySpan<byte> body, uint bodyCrc, long commitIndex)
+    /// <summary>Finds the place for a record, in a new segment if necessary. The header still lacks the body's checksum.</summary>
+    private RecordHeader NextHeader(RecordKind kind, int bodyBytes, long commitIndex)
     {
-        long recordBytes = RecordHeader.RecordBytes((uint)body.Length);
+        long recordBytes = RecordHeader.RecordBytes((uint)bodyBytes);
         if (!_writer.HasFile || (_writer.EndBytes + recordBytes > _segments[^1].FileBytes && _writer.EndBytes > SegmentHeader.Bytes))
         {
             BeginNextSegment();
         }
 
-        LogSegment segment = _segments[^1];
-        RecordHeader header = new(
-            _chain, new LogPosition(segment.Sequence, _writer.EndBytes), kind, _epoch, (uint)body.Length, bodyCrc, commitIndex, _durableEnd);
+        LogPosition position = new(_segments[^1].Sequence, _writer.EndBytes);
+        return new RecordHeader(_chain, position, kind, _epoch, (uint)bodyBytes, BodyCrc: 0, commitIndex, _durableEnd);
+    }
+
+    private void AppendRecord(RecordHeader header, ReadOnlySpan<byte> body)
+    {
         _chain = header.Encode(_writer.Reserve(RecordHeader.Bytes));
         _writer.AppendBody(body);
-        segment.FileBytes = Math.Max(segment.FileBytes, _writer.EndBytes);
+        _segments[^1].FileBytes = Math.Max(_segments[^1].FileBytes, _writer.EndBytes);
     }
 
     /// <summary>Switches to the next segment. The previous segment is synced completely first, because the new segment's header declares the previous segment
@@ -383,9 +433,9 @@ public sealed class WriteAheadLog : IDisposable
 
         IFile file = _pool.TakeNext(out long sequence);
         _writer.Use(file, 0);
-        SegmentHeader header = new(_cluster, sequence, _chain, _extent.Last, previousEnd, _epoch);
+        SegmentHeader header = new(_cluster, sequence, _chain, _extent.Last, previousEnd, _epoch, _options.Keys.Current);
         _chain = header.Encode(_writer.Reserve(SegmentHeader.Bytes));
-        _segments.Add(new LogSegment(sequence, file.LengthBytes, _extent.Last.Index));
+        _segments.Add(new LogSegment(sequence, file.LengthBytes, _extent.Last.Index, header.Key));
     }
 
     /// <summary>Records how far the log is durable, before the sync is reported. The recorded position is not synced to disk; see

@@ -30,7 +30,7 @@ internal sealed record MemberStatusOutput(
     string? Id, string? Name, string? Address, bool Reachable, string Health, string? Role, string? Zone, int? LeaderPriority, bool? ReadReplica,
     long? Term, string? Leader, long? CommitIndex, long? AppliedIndex, long? MatchIndex, long? Lag, long? Revision, long? Keys, long? Bytes,
     string? Alarm, IReadOnlyList<HealthProblem>? Problems, MemoryUse? Memory, string? Version, int? RulesVersion, int? MaxRulesVersion,
-    NodeStateHash? StateHash);
+    NodeStateHash? StateHash, DataKeyStatus? DataKeys);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(MemberChangeOutput))]

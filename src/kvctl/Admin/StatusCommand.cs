@@ -41,6 +41,7 @@ internal static class StatusCommand
             TablePrinter.Print(session.Io, Headings(view), view.Rows.Select(row => Cells(row, view)), OptionalColumns);
             PlacementFormatter.PrintSummary(session, view.Cluster);
             PrintMemory(session, view);
+            PrintDataKeys(session, view);
             LearnerNotes.Print(session, view.Cluster);
         }
 
@@ -84,6 +85,29 @@ internal static class StatusCommand
 
         static string Size(long? bytes) => TopCommand.Size(bytes).Trim();
     }
+
+    /// <summary>Says how far a change of the data key has come. A member that does not respond may still need any key.</summary>
+    private static void PrintDataKeys(Session session, ClusterView view)
+    {
+        if (view.Rows.All(row => row.Status?.DataKeys is null))
+        {
+            return;
+        }
+
+        foreach (IGrouping<string, string> names in view.Rows.GroupBy(row => DescribeDataKeys(row.Status), row => row.Name ?? "a member without a name"))
+        {
+            session.Print(TextFormat.Wrap($"data key of {string.Join(", ", names)}: {names.Key}", session.Io.WrapWidth) + "\n");
+        }
+    }
+
+    private static string DescribeDataKeys(NodeStatus? status) => status switch
+    {
+        null or { Role: null } => "unknown, so keep the old keys",
+        { DataKeys: null } => "none, so the disk is not encrypted",
+        { DataKeys: { Old: null } keys } => $"{keys.Current}; the disk does not respond, so keep the old keys",
+        { DataKeys: { Old: [] } keys } => $"{keys.Current}; no other key is needed",
+        { DataKeys: { } keys } => $"{keys.Current}; still on disk: {string.Join(", ", keys.Old!.Select(id => id == "none" ? "plaintext" : $"key {id}"))}",
+    };
 
     private static int Diagnose(Session session, ClusterView view)
     {
@@ -170,7 +194,7 @@ internal static class StatusCommand
         row.Status?.Problems,
         Memory: row.Status?.Memory is { } memory ? memory with { Parts = memory.Parts ?? new Dictionary<string, long>() } : null,
         row.Version, row.Status?.RulesVersion, row.MaxRulesVersion,
-        StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null);
+        StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null, row.Status?.DataKeys);
 
     private static string Text(long? number) => number?.ToString() ?? "";
 }

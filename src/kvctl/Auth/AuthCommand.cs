@@ -8,11 +8,13 @@ namespace RaftStore.Kvctl.Auth;
 internal static class AuthCommand
 {
     public static Command Create() =>
-        new("auth", "Enables, disables or shows authentication.")
+        new("auth", "Enables, disables or shows authentication. Also exports or applies all access rules as a file.")
         {
             CreateStatus(),
             CreateSwitch("enable", "Enables authentication. First create a user with the role root: kvctl user add NAME --role root.", isOn: true),
             CreateSwitch("disable", "Disables authentication. Every client then has full access.", isOn: false),
+            AccessCommand.CreateExport(),
+            AccessCommand.CreateApply(),
         };
 
     public static Command CreateLogin()
@@ -71,6 +73,12 @@ internal static class AuthCommand
         var command = new Command(name, description);
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
+            // Until now, the nodes have ignored the token. A JWT that they refuse would lock its holder out.
+            if (isOn && session.TokenFile?.Read() is { } token && token.AsSpan().Count('.') == 2)
+            {
+                await session.Client.Auth.LogInAsync("jwt", token, cancellationToken);
+            }
+
             await session.Client.Auth.SwitchAsync(isOn, cancellationToken);
             PrintStatus(session, isOn);
             return ExitCode.Ok;

@@ -5,15 +5,15 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary>The <c>delete</c> subcommand of <c>kvctl user</c>, <c>kvctl role</c> and <c>kvctl token</c>.</summary>
+/// <summary>The <c>delete</c> subcommand of <c>kvctl user</c>, <c>kvctl role</c>, <c>kvctl token</c> and <c>kvctl issuer</c>.</summary>
 internal static class AuthDeleteCommand
 {
-    /// <param name="what">"user", "role" or "token".</param>
-    /// <param name="delete">Deletes the named user, role or token; returns false if it does not exist.</param>
+    /// <param name="what">"user", "role", "token" or "issuer".</param>
+    /// <param name="delete">Deletes the named record; returns false if it does not exist.</param>
     public static Command Create(string what, Func<AuthClient, string, CancellationToken, Task<bool>> delete)
     {
         var name = new TextArgument("NAME", $"The {what}'s name.");
-        var command = new Command("delete", $"Deletes a {what}.") { name };
+        var command = new Command("delete", $"Deletes the {what} with this name.") { name };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string wanted = name.GetValue(session);

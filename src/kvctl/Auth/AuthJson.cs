@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using RaftStore.Contracts;
 
 namespace RaftStore.Kvctl.Auth;
 
@@ -11,3 +12,11 @@ internal sealed record TokenOutput(string Name, IReadOnlyList<string> Roles, str
 [JsonSerializable(typeof(LoginOutput))]
 [JsonSerializable(typeof(TokenOutput))]
 internal sealed partial class AuthJson : JsonSerializerContext;
+
+/// <summary>Unlike the API's serializers, this one refuses unknown fields.</summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+    RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(AccessFile))]
+internal sealed partial class AccessFileJson : JsonSerializerContext;

@@ -10,7 +10,7 @@ internal static class UserCommand
 {
     private const string NewPasswordVariable = "KVCTL_NEW_PASSWORD";
 
-    public static Command Create() => new("user", "Manages users, who have a password or a client certificate.")
+    public static Command Create() => new("user", "Manages users, who have a password, a client certificate or an issuer's token.")
     {
         CreateList(),
         CreateAdd(),
@@ -33,7 +33,7 @@ internal static class UserCommand
         TextArgument name = Name();
         var roles = new Option<string[]>("--role") { Description = "A role; may be given several times. root has full access.", HelpName = "ROLE" };
         var noPassword = new FlagOption("--no-password",
-            "The user authenticates only with a client certificate of this common name, or with one that has no common name but this DNS name.");
+            "The user needs a rule of an issuer, or a client certificate of this common name, or one that has no common name but this DNS name.");
         var command = new Command("add", $"Creates a user. The password comes from {NewPasswordVariable}, or from a prompt.") { name, roles, noPassword };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {

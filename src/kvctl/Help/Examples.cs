@@ -274,6 +274,33 @@ internal static class Examples
         # Revoke a token
         kvctl token delete deploy
 
+        # Save all roles, users and issuers
+        kvctl auth export > access.json
+
+        # Show what it takes to make the cluster equal to that file
+        kvctl auth apply access.json --prune --dry-run
+
+        # List the issuers and their rules
+        kvctl issuer list
+
+        # Trust the tokens of a CI system
+        kvctl issuer add ci --issuer https://ci.example.com --audience raftstore
+
+        # Let people sign on to the dashboard
+        kvctl issuer add sso --issuer https://id.example.com --client-id raftstore --scope groups
+
+        # Let the jobs of one repository act as the user deploy
+        kvctl issuer map ci --claim /repository=acme/shop --user deploy
+
+        # Give a role to the people of one group
+        kvctl issuer map sso --claim /groups=shop --role app
+
+        # Remove the first rule
+        kvctl issuer unmap ci 1
+
+        # Stop trusting an issuer
+        kvctl issuer delete ci
+
         # Create certificates for three nodes
         kvctl tls init certs n1 n2 n3 --hosts 10.0.0.1,10.0.0.2,10.0.0.3
 

@@ -140,7 +140,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
     {
         for (int attempt = 1; ; attempt++)
         {
-            Metadata? headers = needsLogin ? _headers ??= await LogInAsync(cancellationToken) : null;
+            Metadata? headers = needsLogin ? await HeadersAsync(cancellationToken) : null;
             int current = _current;
             try
             {
@@ -151,7 +151,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
                 cancellationToken.ThrowIfCancellationRequested();
                 bool isTransient = e.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.DataLoss
                     || (e.StatusCode == StatusCode.ResourceExhausted && e.Status.Detail.Contains("too many requests"));
-                bool isLogin = e.StatusCode == StatusCode.Unauthenticated && access.User is not null;
+                bool isLogin = e.StatusCode == StatusCode.Unauthenticated && (access.User ?? access.TokenFile?.RenewablePath) is not null;
                 if ((!isTransient && !isLogin) || attempt >= MaxRounds * _channels.Length)
                 {
                     throw new EtcdException(Describe(e, isTransient, endpoints[current]), e.StatusCode);
@@ -173,6 +173,16 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
             => $"{Name} does not respond. Is it up, and is this its client address?",
         _ => $"{endpoint.Authority} refused: {failure.Status.Detail}",
     };
+
+    private async Task<Metadata> HeadersAsync(CancellationToken cancellationToken)
+    {
+        if (access is { User: null, TokenFile: { } file })
+        {
+            return new Metadata { { "token", file.Read() } };
+        }
+
+        return _headers ??= await LogInAsync(cancellationToken);
+    }
 
     private async Task<Metadata> LogInAsync(CancellationToken cancellationToken)
     {

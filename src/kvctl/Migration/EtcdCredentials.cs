@@ -21,6 +21,9 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     /// <summary>The token to send if there is no <see cref="User"/>; null for none.</summary>
     public string? Token { get; init; }
 
+    /// <summary>Takes the place of <see cref="Token"/>, and is read for each call; null for none.</summary>
+    public TokenFile? TokenFile { get; init; }
+
     /// <summary>The expected cluster id; 0 to accept the first cluster that responds.</summary>
     public ulong ClusterId { get; init; }
 
@@ -31,7 +34,7 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     public static ulong ParseClusterId(string? text) => ulong.TryParse(text, NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id) ? id : 0;
 
     /// <summary>The credentials from <c>kvctl</c>'s own options.</summary>
-    public static EtcdCredentials Of(Session session) => new(session.Tls, session.Login) { Token = session.Token };
+    public static EtcdCredentials Of(Session session) => new(session.Tls, session.Login) { Token = session.Token, TokenFile = session.TokenFile };
 
     /// <summary>Reads the variables that <c>etcdctl</c> uses.</summary>
     /// <exception cref="UsageException">A file cannot be used, or a user has no password.</exception>

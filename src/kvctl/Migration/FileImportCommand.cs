@@ -17,7 +17,7 @@ internal static class FileImportCommand
             throw new UsageException("--prune needs a --prefix; without one it would delete every other key of the store");
         }
 
-        await using Stream input = await SeekableInput.OpenAsync(options.Path, session.Io.Input, destination: null, cancellationToken);
+        await using Stream input = await SeekableInput.OpenAsync(options.Path, session.Io.Input, () => TemporaryFile.Create(), cancellationToken);
         var file = ImportFile.Read(session, input, options, cancellationToken);
         if (options.Prunes && file.Count == 0)
         {

@@ -51,8 +51,8 @@ internal sealed class SourceOptions
             _user.GetValue(session) is { } user ? $"{user}:{Credentials.Password(session.Io, $"Password of {user} at the source: ", PasswordVariable)}" : null)
         {
             TlsOptionNames = $"{_caFile.Name}, {_certificate.Name} and {_key.Name}",
-            Token = _tokenFile.GetValue(session) is { } path ? Credentials.ReadToken(session.Io, _tokenFile.Name, path)
-                : certificate is null ? saved.TokenFor(endpoints) : null,
+            TokenFile = _tokenFile.GetValue(session) is { } path ? new TokenFile(session.Io, _tokenFile.Name, path) : null,
+            Token = certificate is null ? saved.TokenFor(endpoints) : null,
             ClusterId = EtcdCredentials.ParseClusterId(context?.ClusterId),
         };
         return Connect(session, endpoints, credentials);

@@ -1,6 +1,5 @@
 using System.Net.Http.Headers;
 using RaftStore.Kvctl.Terminal;
-using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Sessions;
 
@@ -14,11 +13,17 @@ internal sealed class Credentials
         "Your user name. The password comes from KVCTL_PASSWORD, or from a prompt. See also kvctl login.");
 
     private readonly TextOption _tokenFile = new("--token-file", "FILE",
-        "A file with a bearer token, or - for standard input. Default: KVCTL_TOKEN, else the saved login unless --cert is given.");
+        "A file with a bearer token or a JWT, or - for standard input. A long command follows the file when it is renewed. Default: KVCTL_TOKEN, else the "
+        + "saved login unless --cert is given.");
 
     public void AddTo(RootCommand root) => root.AddRecursive(_user, _tokenFile);
 
-    /// <summary>The <c>Authorization</c> header; null to send none.</summary>
+    /// <summary>The file in <c>--token-file</c>; null without that option, or with <c>--user</c>.</summary>
+    /// <exception cref="UsageException">The file is empty, or cannot be read.</exception>
+    public TokenFile? OpenTokenFile(ParseResult parsed, CommandIo io) =>
+        parsed.GetValue(_user) is null && parsed.GetValue(_tokenFile) is { } path ? new TokenFile(io, _tokenFile.Name, path) : null;
+
+    /// <summary>The <c>Authorization</c> header, unless there is a token file; null to send none.</summary>
     /// <param name="hasCertificate">Whether there is a client certificate. A certificate takes precedence over a saved login.</param>
     public AuthenticationHeaderValue? Read(ParseResult parsed, CommandIo io, IReadOnlyList<Uri> endpoints, bool hasCertificate)
     {
@@ -28,9 +33,7 @@ internal sealed class Credentials
             return new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(pair)));
         }
 
-        string? token = parsed.GetValue(_tokenFile) is { } path ? ReadToken(io, "--token-file", path)
-            : io.Variable(TokenVariable) is { } given ? given.Trim()
-            : hasCertificate ? null : ContextFile.Read(io).TokenFor(endpoints);
+        string? token = io.Variable(TokenVariable)?.Trim() ?? (hasCertificate ? null : ContextFile.Read(io).TokenFor(endpoints));
         return token is null ? null : new AuthenticationHeaderValue("Bearer", token);
     }
 
@@ -52,21 +55,5 @@ internal sealed class Credentials
         string password = read();
         io.Error.WriteLine();
         return password.Length > 0 ? password : throw new UsageException("the password is empty");
-    }
-
-    /// <summary>Reads a bearer token from a file, or from standard input for <c>-</c>.</summary>
-    /// <param name="option">The option that names the file, for error messages.</param>
-    /// <exception cref="UsageException">The file is empty, or cannot be read.</exception>
-    public static string ReadToken(CommandIo io, string option, string path)
-    {
-        try
-        {
-            using StreamReader reader = StandardStreams.IsInput(path) ? new StreamReader(io.Input, leaveOpen: true) : File.OpenText(path);
-            return reader.ReadToEnd().Trim() is { Length: > 0 } token ? token : throw new UsageException($"{option}: {path} is empty");
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw new UsageException($"{option}: {FileErrors.Of(path, e)}");
-        }
     }
 }

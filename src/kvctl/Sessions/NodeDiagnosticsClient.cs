@@ -30,7 +30,6 @@ internal sealed class NodeDiagnosticsClient(Session session) : IDisposable
     {
         Timeout = session.Timeout,
         MaxResponseContentBufferSize = MaxResponseBytes,
-        DefaultRequestHeaders = { Authorization = session.Authorization },
     };
 
     public void Dispose() => _http.Dispose();
@@ -40,7 +39,8 @@ internal sealed class NodeDiagnosticsClient(Session session) : IDisposable
     {
         try
         {
-            using HttpResponseMessage response = await _http.GetAsync(new Uri(node, target), cancellationToken);
+            using HttpRequestMessage request = new(HttpMethod.Get, new Uri(node, target)) { Headers = { Authorization = session.Authorization } };
+            using HttpResponseMessage response = await _http.SendAsync(request, cancellationToken);
             return new(response.IsSuccessStatusCode ? await response.Content.ReadAsByteArrayAsync(cancellationToken) : null, (int)response.StatusCode);
         }
         catch (Exception e) when (e is HttpRequestException or SocketException

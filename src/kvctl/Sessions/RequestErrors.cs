@@ -78,6 +78,7 @@ internal static class RequestErrors
         "settings set" => "check the settings (kvctl settings)",
         "quota set" or "quota delete" => "check the quotas (kvctl quota list)",
         "lease grant" or "lease revoke" => "look at kvctl lease list",
+        "auth apply" or "issuer add" or "issuer map" or "issuer unmap" or "issuer delete" => "check the result (kvctl auth export)",
         _ when command.StartsWith("member ") => "check the members (kvctl member list)",
         _ => "read the key",
     };
@@ -109,6 +110,7 @@ internal static class RequestErrors
         { Status: null } when failure.Message.Contains("client certificate") => " Check --cert and --key.",
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } =>
             " If the cluster uses TLS, use https://. If it asks for client certificates, check --cert; the node's log says why it refuses one.",
+        { Status: 401, Detail: { } detail } when detail.StartsWith("The token is refused") => "",
         { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
         { Status: null, Outcome: WriteOutcome.NotApplied } => " Is the cluster up, and are these its addresses (--endpoints)?",
         _ => "",

@@ -24,6 +24,7 @@ internal sealed class Session : IDisposable
 
     private readonly Lazy<SslClientAuthenticationOptions?> _tls;
     private readonly Lazy<AuthenticationHeaderValue?> _authorization;
+    private readonly Lazy<TokenFile?> _tokenFile;
 
     public Session(ParseResult parsed, GlobalOptions options, CommandIo io)
     {
@@ -39,6 +40,7 @@ internal sealed class Session : IDisposable
         Endpoints = target.Endpoints;
         HasExplicitEndpoints = target.IsExplicit;
         IsContext = target.Context is not null;
+        _tokenFile = new Lazy<TokenFile?>(() => options.Credentials.OpenTokenFile(parsed, io));
         _authorization = new Lazy<AuthenticationHeaderValue?>(() => options.Credentials.Read(parsed, io, target.Endpoints, HasCertificate));
     }
 
@@ -65,7 +67,10 @@ internal sealed class Session : IDisposable
     public bool HasCertificate => Tls?.ClientCertificateContext is not null;
 
     /// <summary>The <c>Authorization</c> header; null without credentials.</summary>
-    public AuthenticationHeaderValue? Authorization => _authorization.Value;
+    public AuthenticationHeaderValue? Authorization => TokenFile is { } file ? new AuthenticationHeaderValue("Bearer", file.Read()) : _authorization.Value;
+
+    /// <summary>The file in <c>--token-file</c>; null without one.</summary>
+    public TokenFile? TokenFile => _tokenFile.Value;
 
     /// <summary><c>NAME:PASSWORD</c>; null without <c>--user</c>.</summary>
     public string? Login => Authorization is { Scheme: "Basic", Parameter: { } pair } ? Encoding.UTF8.GetString(Convert.FromBase64String(pair)) : null;
@@ -131,7 +136,8 @@ internal sealed class Session : IDisposable
             Tls = Tls,
             User = login?[0],
             Password = login?[1],
-            Token = Token,
+            Token = TokenFile?.RenewablePath is null ? Token : null,
+            TokenFile = TokenFile?.RenewablePath,
         };
         configure(options);
         try

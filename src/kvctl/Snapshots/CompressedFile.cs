@@ -8,13 +8,13 @@ namespace RaftStore.Kvctl.Snapshots;
 internal static class CompressedFile
 {
     /// <summary>Unpacks a file.</summary>
-    /// <param name="destination">See <see cref="TemporaryFile.Create"/>.</param>
+    /// <param name="createTemporary">Creates the file for the result.</param>
     /// <param name="progress">Receives the length of each unpacked piece.</param>
     /// <returns>Null if the file is not compressed.</returns>
     /// <exception cref="DataDirectoryException">The file is damaged, or does not hold exactly one file.</exception>
     /// <exception cref="StorageIoException">The file cannot be opened, or the temporary directory is full.</exception>
     /// <exception cref="IOException">The temporary file cannot be created.</exception>
-    public static FileStream? Unpack(IFileSystem files, string path, string? destination, Action<int> progress)
+    public static FileStream? Unpack(IFileSystem files, string path, Func<FileStream> createTemporary, Action<int> progress)
     {
         byte[] piece = new byte[64 << 10];
         using (IFile head = files.Open(path, FileOpenMode.Read))
@@ -29,7 +29,7 @@ internal static class CompressedFile
         }
 
         using FileStream source = new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
-        FileStream unpacked = TemporaryFile.Create(destination);
+        FileStream unpacked = createTemporary();
         FileStream? unfinished = unpacked;
         try
         {

@@ -29,8 +29,10 @@ internal static class SnapshotCommand
         TextOption name = SharedOptions.Text("--name", "NAME", DefaultName, "The name of the new cluster's only member.");
         TextOption peer = SharedOptions.Text("--peer", "HOST:PORT", DefaultPeer, "The address that later members will dial.");
         var bump = new Option<long?>("--bump-revision") { Description = Node.Recovery.RestoredCluster.BumpHelp, HelpName = "N" };
-        Array.ForEach<Option>([data, name, peer, bump], command.Add);
-        return parsed => new RestoreTarget(parsed.GetValue(data)!, parsed.GetValue(name)!, parsed.GetValue(peer)!, parsed.GetValue(bump));
+        var keyFile = new TextOption(DataKeyFile.Option, "FILE", "Encrypts the new directory with the first key in this file. No plaintext is written.");
+        Array.ForEach<Option>([data, keyFile, name, peer, bump], command.Add);
+        return parsed => new RestoreTarget(
+            parsed.GetValue(data)!, parsed.GetValue(name)!, parsed.GetValue(peer)!, parsed.GetValue(bump), DataKeyFile.Load(parsed.GetValue(keyFile)));
     }
 
     private static Command CreateSave()
@@ -46,11 +48,12 @@ internal static class SnapshotCommand
     private static Command CreateInspect()
     {
         var file = new TextArgument("FILE", Kinds);
+        var keyFile = new TextOption(DataKeyFile.Option, "FILE", "The node's keys, for a snapshot from an encrypted data directory.");
         var command = new Command("inspect",
-            "Checks every byte of a snapshot and shows what it holds. Exits with 6 if it is damaged, and says where.") { file };
+            "Checks every byte of a snapshot and shows what it holds. Exits with 6 if it is damaged, and says where.") { file, keyFile };
         FlagOption skipsHash = AddSkipHashCheck(command);
-        command.SetAction(isWrite: false, (session, cancellationToken) =>
-            SnapshotFiles.InspectAsync(session, file.GetValue(session), skipsHash.GetValue(session), cancellationToken));
+        command.SetAction(isWrite: false, (session, cancellationToken) => SnapshotFiles.InspectAsync(
+            session, file.GetValue(session), skipsHash.GetValue(session), DataKeyFile.Load(keyFile.GetValue(session)), cancellationToken));
         return command;
     }
 

@@ -9,6 +9,7 @@ using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 
@@ -19,7 +20,8 @@ namespace RaftStore.Kvctl.Snapshots;
 /// <param name="Name">The name of the new cluster's only member.</param>
 /// <param name="Peer">The member's peer address.</param>
 /// <param name="Bump">How much to add to the restored store's revision; null for the default.</param>
-internal sealed record RestoreTarget(string Data, string Name, string Peer, long? Bump);
+/// <param name="KeyFile">Encrypts the data directory, and decrypts a snapshot that comes from one.</param>
+internal sealed record RestoreTarget(string Data, string Name, string Peer, long? Bump, DataKeyFile KeyFile);
 
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>
 internal static class SnapshotFiles
@@ -28,8 +30,8 @@ internal static class SnapshotFiles
         + "required client certificates, start each node with --tls-cert, --tls-key, --tls-client-ca and --tls-client-auth required";
 
     /// <param name="skipsHash">True to accept a file of etcd without a matching SHA-256.</param>
-    public static Task<int> InspectAsync(Session session, string file, bool skipsHash, CancellationToken cancellationToken) =>
-        WithFileAsync(session, file, destination: null, (files, path, progress) =>
+    public static Task<int> InspectAsync(Session session, string file, bool skipsHash, DataKeyFile keyFile, CancellationToken cancellationToken) =>
+        WithFileAsync(session, file, () => keyFile.CreateTemporary(destination: null), (files, path, progress) =>
         {
             EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: true, skipsHash, progress) : null;
             if (etcd is { Origin: null })
@@ -39,7 +41,7 @@ internal static class SnapshotFiles
                 return ExitCode.Ok;
             }
 
-            BackupFile backup = etcd?.Origin ?? Read(files, path, reader => BackupFile.Check(reader, path, progress));
+            BackupFile backup = etcd?.Origin ?? Read(files, path, keyFile, reader => BackupFile.Check(reader, path, progress));
             IEnumerable<string> losses = etcd is not null ? EtcdAuthBuckets.FindLosses(etcd.Auth) : [];
             Warn(session, losses.Select(loss => $"if you restore etcd from this file: {loss}"));
             session.Print(session.IsJson ? ToJson(file, backup) : Text(backup) + Verdict(skipsHash));
@@ -50,11 +52,11 @@ internal static class SnapshotFiles
     public static Task<int> RestoreAsync(Session session, string file, bool skipsHash, RestoreTarget target, CancellationToken cancellationToken)
     {
         Check(target);
-        return WithFileAsync(session, file, target.Data, (files, path, progress) =>
+        return WithFileAsync(session, file, () => target.KeyFile.CreateTemporary(target.Data), (files, path, progress) =>
         {
             EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: false, skipsHash, progress) : null;
-            BackupFile? backup = etcd is null ? Read(files, path, reader => BackupFile.Check(reader, path, progress)) : etcd.Origin;
-            using KvStore store = etcd?.Store ?? Read(files, path, reader => BackupFile.Load(reader, path, progress));
+            BackupFile? backup = etcd is null ? Read(files, path, target.KeyFile, reader => BackupFile.Check(reader, path, progress)) : etcd.Origin;
+            using KvStore store = etcd?.Store ?? Read(files, path, target.KeyFile, reader => BackupFile.Load(reader, path, progress));
             Warn(session, etcd is { Origin: null, Auth.IsEnabled: false } ? [.. etcd.Warnings, NoProtection] : etcd?.Warnings ?? []);
             return CreateCluster(
                 session, target, backup?.Cluster ?? ClusterId.None, backup?.Metadata.LastIncluded ?? new EntryId(1, 1), store.Current.Revision, store);
@@ -75,7 +77,7 @@ internal static class SnapshotFiles
             ?? throw new UsageException($"{RevisionBump.TooHigh} Give a smaller --bump-revision");
         try
         {
-            plan.Write(LocalDisk.Open(), target.Data, store, last.Term);
+            plan.Write(LocalDisk.Open(), target.Data, store, last.Term, keys: target.KeyFile.Keys);
         }
         catch (DataDirectoryException refusal)
         {
@@ -100,9 +102,9 @@ internal static class SnapshotFiles
                 member.Id.ToString(), member.Name, backup.Metadata.Configuration.IsLearner(member.Id) ? "learner" : "voter", member.PeerAddress))),
         SnapshotJson.Default.SnapshotOutput);
 
-    private static T Read<T>(IFileSystem files, string path, Func<SnapshotFileReader, T> read)
+    private static T Read<T>(IFileSystem files, string path, DataKeyFile keyFile, Func<SnapshotFileReader, T> read)
     {
-        using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(files.Open(path, FileOpenMode.Read), path);
+        using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(EncryptedFile.Open(files.Open(path, FileOpenMode.Read), path, keyFile.Keys), path);
         return read(reader);
     }
 
@@ -131,17 +133,17 @@ internal static class SnapshotFiles
     }
 
     /// <summary>Passes the file's path to <c>run</c>, or that of a copy that can be read in any order, and turns errors into exit codes.</summary>
-    /// <param name="destination">See <see cref="TemporaryFile.Create"/>.</param>
+    /// <param name="createTemporary">Creates the file for a copy.</param>
     private static async Task<int> WithFileAsync(
-        Session session, string file, string? destination, Func<IFileSystem, string, Action<int>, int> run, CancellationToken cancellationToken)
+        Session session, string file, Func<FileStream> createTemporary, Func<IFileSystem, string, Action<int>, int> run, CancellationToken cancellationToken)
     {
-        await using FileStream? copy = await CopyIfStreamAsync(session, file, destination, cancellationToken);
+        await using FileStream? copy = await CopyIfStreamAsync(session, file, createTemporary, cancellationToken);
         string path = copy is null ? file : TemporaryFile.PathOf(copy);
         try
         {
             IFileSystem files = LocalDisk.Open();
             Action<int> progress = Progress(session, cancellationToken);
-            await using FileStream? unpacked = CompressedFile.Unpack(files, path, destination, progress);
+            await using FileStream? unpacked = CompressedFile.Unpack(files, path, createTemporary, progress);
             return run(files, unpacked is null ? path : TemporaryFile.PathOf(unpacked), progress);
         }
         catch (DataDirectoryException damaged)
@@ -149,7 +151,7 @@ internal static class SnapshotFiles
             string name = StandardStreams.IsInput(file) ? "standard input" : file;
             string offset = damaged.OffsetBytes < 0 ? "" : $", offset {damaged.OffsetBytes}";
             session.Note($"{name}{(damaged.Path == path ? "" : " (unpacked)")}{offset}: {damaged.Finding}");
-            return ExitCode.CheckFailed;
+            return damaged.IsKeyMissing ? ExitCode.Usage : ExitCode.CheckFailed;
         }
         catch (StorageIoException failure) when (failure.Path == file && (failure.Operation == "open" || Directory.Exists(file)))
         {
@@ -164,7 +166,8 @@ internal static class SnapshotFiles
 
     /// <summary>Copies standard input or a pipe to a temporary file; null for any other file.</summary>
     /// <exception cref="UsageException">The input is a terminal or a device, or cannot be copied.</exception>
-    private static async Task<FileStream?> CopyIfStreamAsync(Session session, string file, string? destination, CancellationToken cancellationToken)
+    private static async Task<FileStream?> CopyIfStreamAsync(
+        Session session, string file, Func<FileStream> createTemporary, CancellationToken cancellationToken)
     {
         bool isStandardInput = StandardStreams.IsInput(file);
         if (isStandardInput && session.Io.IsInputTerminal)
@@ -174,7 +177,7 @@ internal static class SnapshotFiles
 
         if (isStandardInput || Inode.At(file) is { IsPipe: true })
         {
-            return await SeekableInput.OpenAsync(file, session.Io.Input, destination, cancellationToken);
+            return await SeekableInput.OpenAsync(file, session.Io.Input, createTemporary, cancellationToken);
         }
 
         if (FileSystems.IsSpecialFile(file))
@@ -261,7 +264,7 @@ internal static class SnapshotFiles
         restored revision {restored.Revision} of {Origin(from, restored)}
         new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
         all earlier revisions are compacted
-        start it:  {plan.StartCommand(target.Data)}
+        start it:  {plan.StartCommand(target.Data, target.KeyFile.Path)}
 
         """;
 

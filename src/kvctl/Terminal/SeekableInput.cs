@@ -7,13 +7,13 @@ internal static class SeekableInput
 {
     /// <summary>Opens a file, or copies a stream to a <see cref="TemporaryFile"/>.</summary>
     /// <param name="path">The file, or <c>-</c> for standard input.</param>
-    /// <param name="destination">See <see cref="TemporaryFile.Create"/>.</param>
+    /// <param name="createTemporary">Creates the file for a copy.</param>
     /// <exception cref="UsageException">The file cannot be read, or cannot be copied.</exception>
-    public static async Task<FileStream> OpenAsync(string path, Stream standardInput, string? destination, CancellationToken cancellationToken)
+    public static async Task<FileStream> OpenAsync(string path, Stream standardInput, Func<FileStream> createTemporary, CancellationToken cancellationToken)
     {
         if (StandardStreams.IsInput(path))
         {
-            return await CopyAsync(standardInput, destination, cancellationToken);
+            return await CopyAsync(standardInput, createTemporary, cancellationToken);
         }
 
         // Opening a pipe waits for its writer.
@@ -25,16 +25,16 @@ internal static class SeekableInput
 
         await using (file)
         {
-            return await CopyAsync(new InterruptibleInput(file), destination, cancellationToken);
+            return await CopyAsync(new InterruptibleInput(file), createTemporary, cancellationToken);
         }
     }
 
-    private static async Task<FileStream> CopyAsync(Stream input, string? destination, CancellationToken cancellationToken)
+    private static async Task<FileStream> CopyAsync(Stream input, Func<FileStream> createTemporary, CancellationToken cancellationToken)
     {
         FileStream? unfinished = null;
         try
         {
-            FileStream copy = TemporaryFile.Create(destination);
+            FileStream copy = createTemporary();
             unfinished = copy;
             await input.CopyToAsync(copy, bufferSize: 64 << 10, cancellationToken);
             copy.Position = 0;

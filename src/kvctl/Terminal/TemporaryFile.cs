@@ -24,7 +24,7 @@ internal static partial class TemporaryFile
         int descriptor = OperatingSystem.IsLinux() ? CreateMemoryFile("kvctl", CloseOnExec) : -1;
         if (descriptor < 0)
         {
-            throw new IOException($"no file can be created in {Path.GetTempPath()}");
+            throw new IOException($"no file can be created in memory, instead of in {Path.GetTempPath()}");
         }
 
         return new FileStream(new SafeFileHandle(descriptor, ownsHandle: true), FileAccess.ReadWrite, bufferSize: 0);

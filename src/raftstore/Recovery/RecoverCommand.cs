@@ -4,6 +4,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Recovery;
 using RaftStore.Storage;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon.Recovery;
@@ -23,6 +24,7 @@ internal static class RecoverCommand
     public static void Run(IReadOnlyList<string> arguments, TextWriter output)
     {
         var data = new Option<string>("--data") { Description = "The data directory of a surviving member. Required.", HelpName = "DIR" };
+        var keyFile = new Option<string>("--data-key-file") { Description = "The node's key file, if its data is encrypted.", HelpName = "FILE" };
         var dryRun = new Option<bool>("--dry-run") { Description = "Show what the directory holds and what would be done, but change nothing." };
         var bump = new Option<long?>("--bump-revision") { Description = RestoredCluster.BumpHelp, HelpName = "N" };
         var before = new Option<long?>("--before-entry")
@@ -40,7 +42,7 @@ internal static class RecoverCommand
             + "highest term, or the highest index if the terms are equal. A damaged directory gives its last good state. The old data is kept in a "
             + "subdirectory. Exit codes: 0 done, 2 bad argument, 3 data directory refused, 4 a write failed, 5 an entry cannot be applied.")
         {
-            data, dryRun, bump, before, useReplica,
+            data, keyFile, dryRun, bump, before, useReplica,
         };
         ParseResult parsed = root.Parse([.. arguments], new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
         if (parsed.Errors.Count > 0)
@@ -61,7 +63,7 @@ internal static class RecoverCommand
             throw new SettingsException($"{Name}: {NotANumber(parsed.GetValue(bump) < 0 ? bump : before)}");
         }
 
-        Recover(path, parsed.GetValue(bump), parsed.GetValue(before), parsed.GetValue(dryRun), parsed.GetValue(useReplica), output);
+        Recover(path, parsed.GetValue(keyFile), parsed.GetValue(bump), parsed.GetValue(before), parsed.GetValue(dryRun), parsed.GetValue(useReplica), output);
     }
 
     private static string NotANumber(Option option) => $"{option.Name} must be a whole number, 0 or more.";
@@ -77,7 +79,7 @@ internal static class RecoverCommand
             _ => parsed.Errors[0].Message,
         };
 
-    private static void Recover(string path, long? bump, long? beforeIndex, bool isDryRun, bool acceptsReadReplica, TextWriter output)
+    private static void Recover(string path, string? keyFile, long? bump, long? beforeIndex, bool isDryRun, bool acceptsReadReplica, TextWriter output)
     {
         IFileSystem files = FileSystems.Default;
         if (!files.DirectoryExists(path))
@@ -86,7 +88,7 @@ internal static class RecoverCommand
             throw new DataDirectoryException(path, -1, "there is no such directory: correct --data");
         }
 
-        using DataDirectory directory = DataDirectory.Open(files, path, requiresLog: false);
+        using DataDirectory directory = DataDirectory.Open(files, path, requiresLog: false, LoadKeys(keyFile));
         if (directory.Identity is { IsReadReplica: true } replica && !acceptsReadReplica)
         {
             throw new DataDirectoryException(path, -1, $"{replica.Name} is a read replica, and may be far behind the voters",
@@ -117,7 +119,7 @@ internal static class RecoverCommand
         RecoveryReport.Write(output, path, state, plan);
         if (mayLoseEntries && beforeIndex is null)
         {
-            Offer(path, state.Last.Index + 1, isDryRun, output);
+            Offer(path, keyFile, state.Last.Index + 1, isDryRun, output);
         }
 
         if (isDryRun)
@@ -131,15 +133,28 @@ internal static class RecoverCommand
         output.WriteLine($"""
             Done. Cluster {plan.Cluster} has one member, {plan.Name}; its revision continues from {plan.Revision}.
             The old data is in {directory.ArchivePath(plan.Cluster)}: delete it when you no longer need it.
-            Start it:  {plan.StartCommand(path)}
+            Start it:  {plan.StartCommand(path, keyFile)}
             """);
+    }
+
+    private static DataKeys LoadKeys(string? keyFile)
+    {
+        try
+        {
+            return DataKeys.Load(keyFile);
+        }
+        catch (KeyFileException failure)
+        {
+            throw new SettingsException($"{Name}: --data-key-file: {failure.Message}");
+        }
     }
 
     /// <summary>Says how to accept the loss of entries. A script that expects an intact directory must not give them up unasked.</summary>
     /// <exception cref="DataDirectoryException">This is not a dry run.</exception>
-    private static void Offer(string path, long firstLostIndex, bool isDryRun, TextWriter output)
+    private static void Offer(string path, string? keyFile, long firstLostIndex, bool isDryRun, TextWriter output)
     {
-        string advice = $"To accept this loss, run: raftstore {Name} --data {path} --before-entry {firstLostIndex}";
+        string keyFlag = keyFile is null ? "" : $" --data-key-file {keyFile}";
+        string advice = $"To accept this loss, run: raftstore {Name} --data {path}{keyFlag} --before-entry {firstLostIndex}";
         if (!isDryRun)
         {
             output.Flush();

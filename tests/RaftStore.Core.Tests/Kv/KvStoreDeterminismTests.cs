@@ -50,8 +50,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "a2ae7be7e020485650e071a4a7a1f3bc")]
-    [InlineData(4, "3ad05c8183fb1f8358f2ac2c47fcf0bd")]
+    [InlineData(0, "d08626c5993a7fb0218d6ed1d590b065")]
+    [InlineData(4, "30035df2d0e1f9f6709c95bad65e5c34")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds would disagree.

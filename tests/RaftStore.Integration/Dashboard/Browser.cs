@@ -14,10 +14,11 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
     public IPage Page => page;
 
     /// <summary>Starts the <c>chromium</c> on the <c>PATH</c>, and opens a node's dashboard.</summary>
-    /// <param name="certificate">The path of a client certificate and its key, without <c>.crt</c> and <c>.key</c>; null for a node without TLS.</param>
-    public static async Task<Browser> OpenAsync(TestNode node, string? certificate = null)
+    /// <param name="certificate">The path of a client certificate and its key, without <c>.crt</c> and <c>.key</c>; null for none.</param>
+    /// <param name="issuer">Another origin that the browser may visit.</param>
+    public static async Task<Browser> OpenAsync(TestNode node, string? certificate = null, string? issuer = null)
     {
-        string origin = $"{(certificate is null ? "http" : "https")}://127.0.0.1:{node.ClientPort}";
+        string origin = certificate is null ? node.ClientAddress : $"https://127.0.0.1:{node.ClientPort}";
         Requires.Programs("chromium");
         IPlaywright playwright = await Playwright.CreateAsync();
         IBrowser chromium = await playwright.Chromium.LaunchAsync(new()
@@ -34,7 +35,7 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
         Assertions.SetDefaultExpectTimeout((float)Eventually.Deadline.TotalMilliseconds / 2);
         Browser browser = new(playwright, chromium, await context.NewPageAsync());
         browser.Page.PageError += (_, error) => browser._errors.Enqueue(error);
-        browser.Page.Request += (_, request) => browser.FailIf(!request.Url.Contains(origin), request.Url);
+        browser.Page.Request += (_, request) => browser.FailIf(!request.Url.Contains(origin) && !request.Url.Contains(issuer ?? origin), request.Url);
         browser.Page.Console += (_, line) =>
             browser.FailIf(line.Type == "error" && !line.Text.StartsWith("Failed to load resource"), line.Text);
         await browser.Page.GotoAsync(origin + "/ui");

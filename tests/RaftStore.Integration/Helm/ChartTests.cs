@@ -85,6 +85,9 @@ public sealed class ChartTests : IAsyncDisposable
     [InlineData("insecure=true,backup.to=s3://bucket,restore.enabled=true,replicas=1,readReplicas.count=1", "readReplicas.count=0")]
     [InlineData("insecure=true,backup.to=s3://bucket,networkPolicy.enabled=true", "networkPolicy.extraEgress")]
     [InlineData("insecure=true,extraContainers[0].image=shipper", "name")]
+    [InlineData("insecure=true,backup.to=s3://bucket,dataKeySecret=key", "backup.keySecret")]
+    [InlineData("insecure=true,access.enabled=true", "tls.secretName")]
+    [InlineData("tls.secretName=tls,access.enabled=true,networkPolicy.enabled=true", "its API server")]
     public async Task Values_ThatCannotWork_AreRefused(string values, string advice)
     {
         Requires.Programs("helm");
@@ -123,6 +126,47 @@ public sealed class ChartTests : IAsyncDisposable
 
         Assert.All(["- name: beside", "- name: before", "- name: more", "- mountPath: /more"], text => Assert.Equal(2, withReplicas.AsSpan().Count(text)));
         Assert.Matches(@"(?s)initContainers:\s+- name: before\s+- name: restore.*- mountPath: /more.* containers:.*- mountPath: /more", withRestore);
+    }
+
+    [Fact]
+    public async Task Values_AccessAndDataKey_ReachEveryMemberAndTheJob()
+    {
+        Requires.Programs("helm");
+
+        string output = await Programs.RunAsync(
+            "helm", "template", $"{Repository.Root}/{Chart}", "--set=tls.secretName=tls,readReplicas.count=1,access.enabled=true,dataKeySecret=key");
+
+        Assert.All(["--data-key-file=", "name: data-key, secret", "--issuer-token-file=", "name: kubernetes-token, projected", "kubernetes-ca.crt"],
+            text => Assert.Equal(2, output.AsSpan().Count(text)));
+    }
+
+    // The pods cannot reach the API server here, so they get its keys as a value. The suite Issuers fetches them.
+    [Fact]
+    public async Task Cluster_WithAccessAndADataKey_AdmitsAServiceAccountWithoutASecret()
+    {
+        const string More = "--set dataKeySecret=data-key --set-json access.kubernetes.jwks=$(cat jwks.json)";
+        await _kubernetes.StartAsync();
+        await _kubernetes.RunAsync($"""
+            {Guide("Install with TLS")}
+            kubectl create secret generic data-key --from-literal=key=$(openssl rand -hex 32)
+            kubectl get --raw /openid/v1/jwks >jwks.json
+            {Guide("Log in with a service account").Replace("helm upgrade", $"helm upgrade {More}")}
+            kubectl create serviceaccount web
+            """);
+
+        Assert.Equal("200 403 401", $"{await PutAsync("web", "shop/k")} {await PutAsync("web", "other")} {await PutAsync("default", "shop/k")}");
+        await _kubernetes.RunAsync("echo 'access: {prune: true, users: [], kubernetes: {rules: []}}' >less.yaml");
+        await UpgradeAsync("replicas=3 -f less.yaml");
+        Assert.Equal("401", await PutAsync("web", "shop/k"));
+        Assert.Equal(1, (await _kubernetes.TryRunAsync("grep -r shop/ */data/wal")).Code);
+
+        async Task<string> PutAsync(string account, string key)
+        {
+            string token = await _kubernetes.RunAsync($"kubectl create token {account} --audience raftstore");
+            return await _kubernetes.Network.RunAsync(
+                "curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "--cacert", $"{_kubernetes.Network.Directory}/ca.crt", "--oauth2-bearer", token.Trim(),
+                "--connect-to", $"::{await GetAsync("pod raftstore-1", "{.status.podIP}")}:", "-X", "PUT", "-d", "v", $"https://localhost:7400/v1/kv/{key}");
+        }
     }
 
     // The certificate has an empty subject, as in nats-io/nats-server issue 8099.

@@ -246,6 +246,13 @@ internal sealed class FakeKubelet : IAsyncDisposable
                 File.SetUnixFileMode($"{path}/{key}", (UnixFileMode)(int)secret["defaultMode"]!);
             }
         }
+        else if (volume["projected"] is { } projected)
+        {
+            foreach (JsonNode source in Each(projected["sources"]))
+            {
+                await ProjectAsync(pod, source, path);
+            }
+        }
         else
         {
             await Programs.RunAsync("chmod", "g+rwxs", path);
@@ -253,6 +260,21 @@ internal sealed class FakeKubelet : IAsyncDisposable
 
         await Programs.RunAsync("chgrp", "-R", $"{pod["spec"]!["securityContext"]!["fsGroup"]}", path);
         return path;
+    }
+
+    private async Task ProjectAsync(JsonNode pod, JsonNode source, string directory)
+    {
+        if (source["serviceAccountToken"] is { } wanted)
+        {
+            string token = await _plane.IssueTokenAsync(TestKubernetes.Namespace, (string)pod["spec"]!["serviceAccountName"]!, (string?)wanted["audience"]);
+            await File.WriteAllTextAsync($"{directory}/{wanted["path"]}", token);
+            return;
+        }
+
+        foreach ((string key, JsonNode? value) in (await _plane.GetAsync($"{Api}/configmaps/{source["configMap"]!["name"]}"))["data"]!.AsObject())
+        {
+            await File.WriteAllTextAsync($"{directory}/{key}", (string?)value);
+        }
     }
 
     private async Task<IEnumerable<(string Key, byte[] Value)>> ReadSecretAsync(JsonNode? name) =>

@@ -16,6 +16,9 @@ internal sealed class ControlPlane : IDisposable
     /// <summary>The directory of kubeadm's certificates.</summary>
     public string Pki => $"{_directory}/pki";
 
+    /// <summary>Where the API server listens.</summary>
+    public string Url => $"https://127.0.0.1:{_port}";
+
     /// <summary>A configuration file for clients. The API server permits every request.</summary>
     public string Kubeconfig => $"{_directory}/controller-manager.conf";
 
@@ -40,7 +43,7 @@ internal sealed class ControlPlane : IDisposable
         };
         handler.SslOptions.ClientCertificates =
             [X509Certificate2.CreateFromPemFile($"{plane.Pki}/apiserver-kubelet-client.crt", $"{plane.Pki}/apiserver-kubelet-client.key")];
-        plane._admin = new HttpClient(handler) { BaseAddress = new Uri($"https://127.0.0.1:{plane._port}") };
+        plane._admin = new HttpClient(handler) { BaseAddress = new Uri(plane.Url) };
         return plane;
     }
 
@@ -97,6 +100,16 @@ internal sealed class ControlPlane : IDisposable
     public async Task CreateAsync(string path, object body) => Assert.Equal(HttpStatusCode.Created, await SendAsync(HttpMethod.Post, path, body));
 
     public async Task<JsonNode> GetAsync(string path) => (await _admin.GetFromJsonAsync<JsonNode>(path))!;
+
+    /// <summary>Issues a token for a service account, as a kubelet would ask for it.</summary>
+    /// <param name="audience">Null for the API server's own.</param>
+    public async Task<string> IssueTokenAsync(string space, string account, string? audience)
+    {
+        object request = new { spec = new { audiences = audience is null ? null : new[] { audience } } };
+        using HttpResponseMessage response = await _admin.PostAsJsonAsync($"/api/v1/namespaces/{space}/serviceaccounts/{account}/token", request);
+        await response.AssertSuccessAsync();
+        return (string)(await response.JsonAsync())["status"]!["token"]!;
+    }
 
     /// <summary>The names of a collection's objects, read in pages of 500.</summary>
     public async Task<List<string>> ListAsync(string path, string query = "")

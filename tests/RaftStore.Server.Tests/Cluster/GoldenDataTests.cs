@@ -16,6 +16,7 @@ using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
 using RaftStore.Storage;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Wal;
@@ -57,7 +58,7 @@ public sealed class GoldenDataTests : IDisposable
         string HashAfter(long index)
         {
             PosixFileSystem files = new();
-            using DataDirectory directory = DataDirectory.Open(files, Path.Combine(golden, "data"));
+            using DataDirectory directory = DataDirectory.Open(files, Path.Combine(golden, "data"), keys: DataKeys.Load(Path.Combine(golden, "key")));
             QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex: index + 1);
             Assert.InRange(state.Snapshot.Index, 1, index - 1);
             return state.Store.Current.Hash;
@@ -68,7 +69,7 @@ public sealed class GoldenDataTests : IDisposable
     public async Task Directory_Started_HasTheSameKeysAndRevisions()
     {
         string golden = Unpack();
-        using IRunningProgram process = Start(Path.Combine(golden, "data"));
+        using IRunningProgram process = Start(Path.Combine(golden, "data"), "--data-key-file", Path.Combine(golden, "key"));
         await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
 
         using HttpResponseMessage response = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/cluster/finalize", new JsonObject());
@@ -96,10 +97,12 @@ public sealed class GoldenDataTests : IDisposable
     [Fact]
     public async Task DirectoryAndBackup_OfOlderRules_AreRefusedUntouched()
     {
-        string data = Path.Combine(Unpack(), "data");
-        string snapshot = RewriteSnapshot(data, RulesVersion.Oldest - 1);
+        string golden = Unpack();
+        string data = Path.Combine(golden, "data");
+        string key = Path.Combine(golden, "key");
+        string snapshot = RewriteSnapshot(data, DataKeys.Load(key), RulesVersion.Oldest - 1);
 
-        await AssertRefusedUntouchedAsync(data);
+        await AssertRefusedUntouchedAsync(data, "--data-key-file", key);
 
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => BackupFile.Check(new PosixFileSystem(), snapshot));
         Assert.Contains(Advice, refusal.Message);
@@ -172,13 +175,13 @@ public sealed class GoldenDataTests : IDisposable
         return batches[^1].LastIndex;
     }
 
-    /// <summary>Writes the newest snapshot again, with another version in the header of its state.</summary>
+    /// <summary>Writes the newest snapshot again, as plaintext and with another version in the header of its state.</summary>
     /// <returns>The snapshot's path.</returns>
-    private static string RewriteSnapshot(string path, RulesVersion rules)
+    private static string RewriteSnapshot(string path, DataKeys keys, RulesVersion rules)
     {
         PosixFileSystem files = new();
         using DataDirectory directory = DataDirectory.Open(files, path);
-        SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, directory.Identity!.Cluster);
+        SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, directory.Identity!.Cluster, keys);
         SnapshotFile latest = snapshots.Latest!;
         using KvStore store = NodeRecovery.LoadSnapshot(snapshots, latest);
         using KvReader reader = store.OpenReader()!;
@@ -204,13 +207,14 @@ public sealed class GoldenDataTests : IDisposable
         return target;
     }
 
-    private IRunningProgram Start(string data) => Launchers.Any.Start(["--data", data, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress]);
+    private IRunningProgram Start(string data, params string[] flags) =>
+        Launchers.Any.Start(["--data", data, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress, .. flags]);
 
-    private async Task AssertRefusedUntouchedAsync(string data)
+    private async Task AssertRefusedUntouchedAsync(string data, params string[] flags)
     {
         await File.WriteAllTextAsync(Path.Combine(data, "snapshots", "unfinished.tmp"), "a start would remove this");
         string[] before = HashFiles(data);
-        using IRunningProgram process = Start(data);
+        using IRunningProgram process = Start(data, flags);
 
         Assert.Equal(3, await process.ExitCodeAsync());
         Assert.Contains(Advice, process.Output);

@@ -41,7 +41,7 @@ internal static class FloodRequests
         "/v1/cluster/transfer", "/v1/cluster/finalize", "/v1/cluster", "/v1/status", "/v1/events", "/v1/traffic", "/v1/auth", "/v1/auth/enable",
         "/v1/auth/disable", "/v1/auth/login", "/v1/auth/users", "/v1/auth/users/{name}", "/v1/auth/roles", "/v1/auth/roles/{name}", "/v1/auth/tokens",
         "/v1/auth/tokens/{name}", "/v1/faults", "/", "/openapi.json", "/ui", "/ui/proxy/{member}/{**path}", "/livez", "/readyz", "/metrics", "/version",
-        "/health",
+        "/health", "/v1/auth/issuers", "/v1/auth/issuers/{name}", "/v1/auth/access", "/v1/auth/sign-on", "/v1/auth/sign-on/start", "/v1/auth/sign-on/finish",
     ];
 
     /// <summary>The messages that make a call of etcd's API long, over gRPC and as JSON.</summary>

@@ -49,6 +49,8 @@ internal static class RevocationTable
         .. Each("DELETE /v1/cluster/members/{member}", "POST /v1/cluster/members/{member}/promote", "POST /v1/auth/enable", "POST /v1/auth/disable"),
         .. Each("GET /v1/auth/users", "GET /v1/auth/users/{name}", "DELETE /v1/auth/users/{name}", "GET /v1/auth/tokens", "DELETE /v1/auth/tokens/{name}"),
         .. Each("GET /v1/auth/roles", "GET /v1/auth/roles/{name}", "PUT /v1/auth/roles/{name}", "DELETE /v1/auth/roles/{name}"),
+        .. Each("GET /v1/auth/issuers", "DELETE /v1/auth/issuers/{name}", "GET /v1/auth/access"),
+        new("POST /v1/auth/access", """{"access":{"users":[{"name":"ada","roles":["root"]}]}}"""),
         new("PUT /v1/auth/users/{name}", """{"password":"taken back","roles":["root","ada"]}"""),
         new("POST /v1/auth/tokens", """{"name":"backdoor","roles":["root"]}"""),
         new("POST /v1/txn", """{"success":[{"put":{"key":"aw==","value":""}}]}"""),

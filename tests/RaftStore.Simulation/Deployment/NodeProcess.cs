@@ -76,7 +76,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     {
         try
         {
-            _directory = DataDirectory.Open(Node.Machine.Disk, SimulatedMachine.DataPath);
+            _directory = Node.Machine.Disk.OpenDataDirectory(SimulatedMachine.DataPath);
             OlderCopyGuard.Check(_directory, _settings);
             PeerNetwork peers = new(Limits, new PeerSockets(new PeerCounterCollector()), this) { Incarnation = Incarnation };
             Configuration initialMembers = InitialCluster.Create(_settings.InitialMembers.Select(member => (member.Name, member.PeerAddress)));

@@ -1,4 +1,5 @@
 using RaftStore.Simulation.Time;
+using RaftStore.Storage.Encryption;
 
 namespace RaftStore.Simulation.Disk;
 
@@ -38,6 +39,12 @@ public class SimulatedDisk : IFileSystem
 
     /// <summary>Whether a failed sync may at once drop the sectors that it did not write from the page cache.</summary>
     protected bool EvictsAtFailedSync { get; init; } = true;
+
+    /// <summary>What the machine's <c>--data-key-file</c> holds now. A copy of the disk comes with the same keys.</summary>
+    public DataKeys Keys { get; set; } = DataKeys.None;
+
+    /// <summary>Opens a data directory on this disk, with its <see cref="Keys"/>.</summary>
+    public DataDirectory OpenDataDirectory(string path) => DataDirectory.Open(this, path, keys: Keys);
 
     /// <summary>The number of operations so far that changed or synced something.</summary>
     public long Operations { get; private set; }
@@ -107,7 +114,7 @@ public class SimulatedDisk : IFileSystem
     /// <summary>Copies the durable state to a new disk: the result of a worst-case power cut now.</summary>
     public SimulatedDisk CopyDurable()
     {
-        SimulatedDisk copy = new(new RandomStream(0, "copy"));
+        SimulatedDisk copy = new(new RandomStream(0, "copy")) { Keys = Keys };
         copy._root = _root.Copy(durable: true, []);
         return copy;
     }
@@ -115,9 +122,31 @@ public class SimulatedDisk : IFileSystem
     /// <summary>Copies the visible state to a new disk. The visible state is what a process finds after it is killed and restarted.</summary>
     public SimulatedDisk CopyAsSeen()
     {
-        SimulatedDisk copy = new(new RandomStream(0, "copy"));
+        SimulatedDisk copy = new(new RandomStream(0, "copy")) { Keys = Keys };
         copy._root = _root.Copy(durable: false, []);
         return copy;
+    }
+
+    /// <summary>Reads every file below a directory, which need not exist.</summary>
+    public IEnumerable<(string Path, byte[] Content)> ReadAll(string directory)
+    {
+        if (!DirectoryExists(directory))
+        {
+            yield break;
+        }
+
+        foreach (string path in ListFiles(directory).Select(name => $"{directory}/{name}"))
+        {
+            using IFile file = Open(path, FileOpenMode.Read);
+            byte[] content = new byte[file.LengthBytes];
+            file.Read(0, content);
+            yield return (path, content);
+        }
+
+        foreach ((string, byte[]) below in ListDirectories(directory).SelectMany(name => ReadAll($"{directory}/{name}")))
+        {
+            yield return below;
+        }
     }
 
     /// <summary>Changes bytes of a file within one sector, to simulate bit rot or a misdirected write.</summary>
@@ -180,6 +209,7 @@ public class SimulatedDisk : IFileSystem
     public void RestoreFrom(SimulatedDisk image)
     {
         Wipe();
+        Keys = image.Keys;
         _root = image._root.Copy(durable: false, []);
     }
 

@@ -5,6 +5,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Storage.Snapshots;
 using SnapshotFormat = RaftStore.Kv.Snapshots.SnapshotFormat;
@@ -17,12 +18,12 @@ internal static class SnapshotCorruptor
 {
     /// <summary>Rewrites the newest snapshot in a data directory that is not in use.</summary>
     /// <returns>The changed version; null if there is no snapshot, or if it lacks an uncompressed value of <c>Workload.LastingKey</c>.</returns>
-    public static CorruptKeyVersion? Rewrite(IFileSystem files, string dataPath)
+    public static CorruptKeyVersion? Rewrite(SimulatedDisk files, string dataPath)
     {
-        using DataDirectory directory = DataDirectory.Open(files, dataPath);
+        using DataDirectory directory = files.OpenDataDirectory(dataPath);
         ClusterId cluster = directory.Identity!.Cluster;
-        SnapshotStore store = SnapshotStore.Open(files, directory.SnapshotPath, cluster);
-        if (store.Latest is not { } latest)
+        SnapshotStore store = SnapshotStore.Open(files, directory.SnapshotPath, cluster, files.Keys);
+        if (store.Latest is not { } latest || latest.Key != files.Keys.Current)
         {
             return null;
         }
@@ -37,7 +38,7 @@ internal static class SnapshotCorruptor
         files.Delete(CheckpointFile.PathIn(directory.WalPath));
         files.SyncDirectory(directory.WalPath);
         files.Delete($"{directory.SnapshotPath}/{latest.FileName}");
-        SnapshotStore emptied = SnapshotStore.Open(files, directory.SnapshotPath, cluster);
+        SnapshotStore emptied = SnapshotStore.Open(files, directory.SnapshotPath, cluster, files.Keys);
         using SnapshotFileWriter writer = emptied.Create(latest.Metadata);
         writer.Write(content);
         writer.Commit();

@@ -11,10 +11,12 @@ using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Accounts;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Health;
 using RaftStore.Services.Inspection;
+using RaftStore.Services.Issuers;
 using RaftStore.Services.Members;
 using RaftStore.Services.Status;
 using RaftStore.Simulation.Applications;
@@ -48,6 +50,8 @@ internal sealed class SimulatedServers(SimulatedWorld world)
             .AddSingleton(host.Time).AddSingleton(host.Budget).AddSingleton(host.Permissions).AddSingleton(host.Passwords).AddSingleton(host.Authenticator)
             .AddSingleton(host.Limits).AddSingleton(host.Fairness).AddSingleton(host.Traffic).AddSingleton(host.Store).AddSingleton(host.History)
             .AddSingleton(host.Watches).AddSingleton(host.Leases).AddSingleton(host.Locks).AddSingleton(host.Accounts)
+            .AddSingleton<IIssuerTransport>(host).AddSingleton(host.IssuerKeys).AddSingleton(host.Jwts)
+            .AddSingleton<AccessService>().AddSingleton<SignOnService>()
             .AddSingleton<NodeService>().AddSingleton<HealthService>()
             .AddSingleton<MemberService>().AddSingleton<BackupService>().AddSingleton<KeyTreeService>()
             .AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>()

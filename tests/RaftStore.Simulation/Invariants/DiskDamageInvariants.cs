@@ -73,7 +73,7 @@ internal sealed class DiskDamageInvariants(SimulatedWorld world)
 
     private static RecoveredState Recover(SimulatedDisk disk)
     {
-        using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
+        using DataDirectory directory = disk.OpenDataDirectory(SimulatedMachine.DataPath);
         NodeIdentity identity = directory.Identity ?? throw new SimulationFailureException("a damaged directory is accepted as an empty one");
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, SimulatedMachine.Wal, nowMs: 0, () => 0);
         using WriteAheadLog log = recovered.Log;

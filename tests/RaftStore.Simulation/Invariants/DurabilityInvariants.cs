@@ -85,7 +85,7 @@ internal sealed class DurabilityInvariants(SimulatedWorld world, ConfigurationIn
     /// <summary>Checks the configuration in a snapshot that a machine has just taken.</summary>
     public void CheckSnapshot(SimulatedMachine machine)
     {
-        if (SnapshotStore.OpenReadOnly(machine.Disk, machine.SnapshotPath, world.Cluster).Latest is { } latest)
+        if (SnapshotStore.OpenReadOnly(machine.Disk, machine.SnapshotPath, world.Cluster, machine.Directory.Keys).Latest is { } latest)
         {
             configurations.CheckSnapshot(machine.Id, latest.Metadata);
         }
@@ -97,15 +97,16 @@ internal sealed class DurabilityInvariants(SimulatedWorld world, ConfigurationIn
         SimulatedDisk copy = machine.Disk.CopyDurable();
         try
         {
-            using DataDirectory directory = DataDirectory.Open(copy, SimulatedMachine.DataPath);
-            SnapshotStore snapshots = SnapshotStore.Open(copy, directory.SnapshotPath, world.Cluster);
+            using DataDirectory directory = copy.OpenDataDirectory(SimulatedMachine.DataPath);
+            SnapshotStore snapshots = SnapshotStore.Open(copy, directory.SnapshotPath, world.Cluster, copy.Keys);
             if (snapshots.Latest is { } latest)
             {
                 configurations.CheckSnapshot(machine.Id, latest.Metadata);
             }
 
             EntryId snapshot = snapshots.Latest?.Metadata.LastIncluded ?? EntryId.Zero;
-            using WriteAheadLog log = WriteAheadLog.Open(copy, directory.WalPath, world.Cluster, SimulatedMachine.Wal, snapshot, out RecoveredLog recovered);
+            WalOptions options = SimulatedMachine.Wal with { Keys = copy.Keys };
+            using WriteAheadLog log = WriteAheadLog.Open(copy, directory.WalPath, world.Cluster, options, snapshot, out RecoveredLog recovered);
             return recovered;
         }
         catch (DataDirectoryException exception)

@@ -31,11 +31,11 @@ internal sealed class DurableStateReader(ClusterId cluster)
         IReadOnlyList<string> snapshots = durable.ListFiles(SnapshotPath);
         if (!hadLooked || !snapshots.SequenceEqual(_snapshots) || !snapshots.All(name => IsUnchanged(durable, $"{SnapshotPath}/{name}", long.MaxValue)))
         {
-            _latest = SnapshotStore.OpenReadOnly(durable, SnapshotPath, cluster).Latest;
+            _latest = SnapshotStore.OpenReadOnly(durable, SnapshotPath, cluster, disk.Keys).Latest;
             _snapshots = snapshots;
         }
 
-        _log.Read(durable, _latest?.Metadata.LastIncluded ?? EntryId.Zero, (path, bytes) => hadLooked && IsUnchanged(durable, path, bytes));
+        _log.Read(durable, disk.Keys, _latest?.Metadata.LastIncluded ?? EntryId.Zero, (path, bytes) => hadLooked && IsUnchanged(durable, path, bytes));
         Remember(durable);
         _hasLooked = true;
     }

@@ -1,3 +1,5 @@
+using RaftStore.Storage.Encryption;
+
 namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Repeatedly reads a log that another process writes. The reader syncs nothing, so the result may not be durable. A node must not vote or acknowledge
@@ -29,7 +31,7 @@ internal sealed class LiveLogReader(string directory, ClusterId cluster)
     /// An append that writes to any of the first n bytes counts as a change. The callback may always return false, which only makes the read slower.</param>
     /// <exception cref="DataDirectoryException">No log exists, or <see cref="WriteAheadLog.Open"/> would reject it. After a failed read, the next call reads
     /// the whole log again.</exception>
-    public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)
+    public void Read(IFileSystem files, DataKeys keys, EntryId snapshot, Func<string, long, bool> isUnchanged)
     {
         // A scan modifies the previous scan's result, so that result must be discarded if the scan fails.
         CachedLogScan? earlier = _scanned is null ? null : new CachedLogScan(_scanned, isUnchanged);
@@ -38,7 +40,7 @@ internal sealed class LiveLogReader(string directory, ClusterId cluster)
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
         using DurableLogEndFile durable = DurableLogEndFile.Open(files, directory, cluster);
         ScannedLog scanned = LogScanner.Scan(files, directory, cluster, durable.Value, wantedAfter: long.MaxValue, hardState.Value.Term,
-            markStepBytes: long.MaxValue, earlier);
+            markStepBytes: long.MaxValue, earlier, keys: keys);
         _continuesFromSnapshot = WriteAheadLog.ContinuesFrom(snapshot, scanned, directory);
         _snapshot = snapshot;
         HardState = hardState.Value;

@@ -54,7 +54,7 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
         disk.CutPowerAfter(isCut ? _random.Between(1, MaxOperations) : -1);
         try
         {
-            using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
+            using DataDirectory directory = disk.OpenDataDirectory(SimulatedMachine.DataPath);
             if (directory.Identity!.Cluster == plan.Cluster)
             {
                 world.Coverage.Hit("directory exchange finished after a power cut");
@@ -78,7 +78,7 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
     private static void CheckOldOrNew(SimulatedMachine lost, SimulatedDisk disk, RestoredCluster plan)
     {
         bool isNew;
-        using (DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath))
+        using (DataDirectory directory = disk.OpenDataDirectory(SimulatedMachine.DataPath))
         {
             isNew = directory.Identity!.Cluster == plan.Cluster;
             if (!isNew)
@@ -104,7 +104,7 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
 
     private static void CheckNew(SimulatedMachine lost, SimulatedDisk disk, RestoredCluster plan)
     {
-        using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
+        using DataDirectory directory = disk.OpenDataDirectory(SimulatedMachine.DataPath);
         SimAssert.That(directory.Identity is { State: BootstrapPhase.Formed } identity && identity.Cluster == plan.Cluster,
             $"{lost.Id} was recovered, but its directory belongs to {directory.Identity}");
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, SimulatedMachine.Wal, nowMs: 0, () => 0);
@@ -118,12 +118,12 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
     private static void CheckAside(SimulatedMachine lost, SimulatedDisk disk, RestoredCluster plan)
     {
         string aside;
-        using (DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath))
+        using (DataDirectory directory = disk.OpenDataDirectory(SimulatedMachine.DataPath))
         {
             aside = directory.ArchivePath(plan.Cluster);
         }
 
-        using DataDirectory kept = DataDirectory.Open(disk, aside);
+        using DataDirectory kept = disk.OpenDataDirectory(aside);
         CheckOld(lost, QuorumLossRecovery.Read(disk, kept));
     }
 }

@@ -97,7 +97,7 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
 
         public StaleDiskReplica(SimulatedWorld world, SimulatedMachine machine, SimulatedDisk disk)
         {
-            _directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
+            _directory = disk.OpenDataDirectory(SimulatedMachine.DataPath);
             _recovered = NodeRecovery.Recover(disk, _directory, machine.Identity!, SimulatedMachine.Wal, machine.NowMs, () => world.Events.NowUs);
             NodeOptions options = new() { Cluster = world.Cluster, Raft = new RaftOptions { Id = machine.Id, Seed = world.Seed } };
             Replica = new Replica(options, _recovered.Start, this);

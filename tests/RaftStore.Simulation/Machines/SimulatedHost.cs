@@ -10,6 +10,7 @@ using RaftStore.Services.Etcd;
 using RaftStore.Services.Fairness;
 using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
+using RaftStore.Services.Issuers;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Leases;
 using RaftStore.Services.Limits;
@@ -20,10 +21,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The product's services in one simulated process. Only the hash function for passwords is replaced.</summary>
-internal sealed class SimulatedHost : MemberHost, IDisposable
+/// <summary>The product's services in one simulated process. Only the hash function for passwords and the way to issuers are replaced.</summary>
+internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
 {
-    private readonly EventHeap _events;
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
     private readonly VirtualScheduler _scheduler;
     private readonly CancellationTokenSource _ended = new();
@@ -40,7 +41,7 @@ internal sealed class SimulatedHost : MemberHost, IDisposable
         Machine = machine;
         Settings = settings;
         Ended = _ended.Token;
-        _events = world.Events;
+        _world = world;
         _random = new RandomStream(world.Seed, $"process {machine.Incarnation} of machine {machine.Number}");
         _scheduler = new VirtualScheduler(clock, _random);
         Passwords = new PasswordHashing(NullLogger<PasswordHashing>.Instance, clock, new CheapHasher(machine));
@@ -52,7 +53,9 @@ internal sealed class SimulatedHost : MemberHost, IDisposable
         Budget.SharedPool.CapacityBytes = Budget.Responses.CapacityBytes / 2;
         Limits = new ClientLimits(settings, clock);
         Permissions = new Authorizer(this);
-        Authenticator = new Authenticator(this, Permissions, Passwords, settings);
+        IssuerKeys = new IssuerKeys(this, Permissions, this, settings, NullLogger<IssuerKeys>.Instance);
+        Jwts = new JwtVerifier(this, Permissions, IssuerKeys, settings, NullLogger<JwtVerifier>.Instance);
+        Authenticator = new Authenticator(this, Permissions, Passwords, Jwts, settings);
         Fairness = new FairQueuing(this, settings, NullLoggerFactory.Instance);
         NodeQuota quota = new(this, settings, NullLogger<NodeQuota>.Instance);
         Traffic = new TrafficSampler(clock);
@@ -75,6 +78,10 @@ internal sealed class SimulatedHost : MemberHost, IDisposable
     public PasswordHashing Passwords { get; }
 
     public TrafficSampler Traffic { get; }
+
+    public IssuerKeys IssuerKeys { get; }
+
+    public JwtVerifier Jwts { get; }
 
     public Authenticator Authenticator { get; }
 
@@ -120,14 +127,30 @@ internal sealed class SimulatedHost : MemberHost, IDisposable
     };
 
     /// <summary>Called when the process has loaded its data.</summary>
-    public void OnStarted(NodeIdentity identity, Replica replica) => _started = new StartedNode(identity, replica, Clock.NowMs);
+    public void OnStarted(NodeIdentity identity, Replica replica)
+    {
+        _started = new StartedNode(identity, replica, Clock.NowMs);
+        if (_world.Issuers is not null)
+        {
+            Start(() => IssuerKeys.RunAsync(CancellationToken.None));
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task<byte[]> SendAsync(IssuerRequest request)
+    {
+        // The response may be out of date when it arrives.
+        byte[] response = _world.Issuers!(request);
+        await DelayAsync(1 + _random.Below(200), CancellationToken.None);
+        return response;
+    }
 
     /// <summary>Runs async code in this process, as soon as the process runs.</summary>
     public void Start(Func<Task> work) => _scheduler.Post(_ => _scheduler.Start(work), state: null);
 
     // The caller may catch every exception, so this one has to leave through an event.
     public override void Fail(Exception exception) =>
-        _events.After(0, () => throw new SimulationFailureException($"{Id} stops after a fatal error: {exception.Message}", exception));
+        _world.Events.After(0, () => throw new SimulationFailureException($"{Id} stops after a fatal error: {exception.Message}", exception));
 
     /// <summary>Only <see cref="Deployment.NodeProcess"/> has a peer port.</summary>
     public override Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) => Task.FromResult(new PeerProbeResult(null, "nobody responds"));
@@ -145,6 +168,7 @@ internal sealed class SimulatedHost : MemberHost, IDisposable
         _ended.Cancel();
         _ended.Dispose();
         Passwords.Dispose();
+        Jwts.Dispose();
         Limits.Dispose();
         Fairness.Dispose();
     }

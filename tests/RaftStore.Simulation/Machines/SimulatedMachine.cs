@@ -160,7 +160,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public void WriteFirstIdentity(NodeIdentity identity)
     {
-        using DataDirectory directory = DataDirectory.Open(Disk, DataPath);
+        using DataDirectory directory = Disk.OpenDataDirectory(DataPath);
         directory.WriteIdentity(identity);
     }
 
@@ -348,7 +348,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     private void Boot()
     {
-        _directory = DataDirectory.Open(Disk, DataPath);
+        _directory = Disk.OpenDataDirectory(DataPath);
         if (IsDamaged && (_directory.IsOlderCopy || _directory.Identity is null))
         {
             // The product refuses the first. In the second, it starts a new node, which the cluster refuses.

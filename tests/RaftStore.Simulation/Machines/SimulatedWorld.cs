@@ -1,9 +1,11 @@
 using RaftStore.Node.Bootstrap;
+using RaftStore.Services.Issuers;
 using RaftStore.Simulation.Applications;
 using RaftStore.Simulation.Archiving;
 using RaftStore.Simulation.Bootstrap;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Deployment;
+using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Membership;
@@ -37,6 +39,7 @@ internal sealed class SimulatedWorld
         Invariants = new ClusterInvariants(this);
         Membership = new MembershipWorkload(this, Invariants);
         Disks = new DiskFault(this, Membership, Invariants);
+        Encryption = new KeyOperator(this);
     }
 
     /// <summary>Raised when a process has started.</summary>
@@ -93,6 +96,11 @@ internal sealed class SimulatedWorld
     public MembershipWorkload Membership { get; }
 
     public DiskFault Disks { get; }
+
+    public KeyOperator Encryption { get; }
+
+    /// <summary>Responds to a node's request to an issuer, or throws <see cref="IssuerException"/>; null in a world without issuers.</summary>
+    public Func<IssuerRequest, byte[]>? Issuers { get; set; }
 
     /// <summary>How the clients' requests ended.</summary>
     public WorkloadCounts Counts { get; } = new();
@@ -164,6 +172,7 @@ internal sealed class SimulatedWorld
     {
         SimulatedMachine machine = new(this, _machines.Count + 1, name, address);
         _machines.Add(machine);
+        Encryption.Provision(machine);
         return machine;
     }
 
@@ -269,6 +278,7 @@ internal sealed class SimulatedWorld
     public void StartFaults()
     {
         IsHealed = false;
+        Encryption.Start();
         foreach (Fault fault in Fault.All.Where(Profile.Has))
         {
             fault.Start(this, Profile.MeanMs(fault));
@@ -323,6 +333,7 @@ internal sealed class SimulatedWorld
 
     public void OnEnded(SimulatedMachine machine)
     {
+        Encryption.CheckNonces(machine);
         Ended?.Invoke(machine);
         Membership.MachineEnded(machine);
     }

@@ -1,3 +1,4 @@
+using RaftStore.TestKit.Fakes;
 using static RaftStore.Contracts.HealthImpacts;
 
 namespace RaftStore.TestKit.Processes;
@@ -23,6 +24,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         ("backups", Warning, faults => faults.BlockBackupTargetAsync()),
         ("certificates", Warning, faults => faults.MissRenewalAsync()),
         ("node_user", Warning, faults => faults.ForgetNodeUserAsync()),
+        ("issuers", Warning, faults => faults.StopIssuerAsync()),
     ];
 
     /// <summary>The checks that have a fault here, each with its impact.</summary>
@@ -239,6 +241,21 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
             (string certificate, string key) = cluster.Certificates!.Issue("node", end.AddDays(-1), end);
             File.WriteAllText(cluster.Certificates.NodeFile, $"{certificate}\n{key}");
         }
+    }
+
+    private async Task StopIssuerAsync()
+    {
+        using FakeIssuer issuer = new FakeIssuer().Listen();
+        using TestCluster cluster = await TestCluster.StartAsync(launcher, 1);
+        TestNode node = cluster.Nodes[0];
+        string access = $$$"""{"access":{"issuers":[{"name":"ci","issuer":"{{{issuer.Url}}}","audiences":["raftstore"]}]}}""";
+        issuer.IsDown = true;
+        await SucceedAsync(cluster, node, HttpMethod.Post, "/v1/auth/access", access);
+        await views.FailAsync(cluster, node);
+
+        issuer.IsDown = false;
+        await SucceedAsync(cluster, node, HttpMethod.Post, "/v1/auth/access", access);
+        await views.PassAsync(cluster, node);
     }
 
     // Source: nats-io/nats-server, issue 8099.

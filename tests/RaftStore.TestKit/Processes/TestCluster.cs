@@ -59,7 +59,8 @@ public sealed class TestCluster : IDisposable
     /// <summary>The value of <c>--cluster</c>.</summary>
     public string InitialMembers => string.Join(',', _initialMembers.Select(node => $"{node.Name}={node.PeerAdvertise ?? node.PeerAddress}"));
 
-    public IReadOnlyList<string> ExtraArguments { get; }
+    /// <summary>More flags for every node's next start.</summary>
+    public IReadOnlyList<string> ExtraArguments { get; set; }
 
     /// <summary>The output of every node, for failure messages.</summary>
     public string Logs => string.Join("\n\n", Nodes.Select(node => $"--- {node.Name}\n{Tail(node.Output)}"));

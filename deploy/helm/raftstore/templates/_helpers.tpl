@@ -42,7 +42,7 @@ even if somebody has stopped the pods with kubectl scale. */}}
 size={{ .Values.persistence.size }},storageClass={{ .Values.persistence.storageClass }}
 {{- end }}
 
-{{/* What the server's pods and the scale-down job have in common. */}}
+{{/* What the server's pods and the jobs have in common. */}}
 {{- define "raftstore.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
@@ -90,6 +90,30 @@ securityContext:
 {{- end }}
 {{- end }}
 
+{{/* Not empty if the members fetch the keys of Kubernetes from its API server. */}}
+{{- define "raftstore.fetchesKeys" -}}
+{{- if and (.Values.access).enabled (not .Values.access.kubernetes.jwks) }}true{{ end }}
+{{- end }}
+
+{{/* The volumes of voters and read replicas, besides their data. */}}
+{{- define "raftstore.memberVolumes" }}
+- {name: tmp, emptyDir: {}}
+{{- include "raftstore.credentialVolumes" . }}
+{{- with .Values.dataKeySecret }}
+- {name: data-key, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+{{- end }}
+{{- if include "raftstore.fetchesKeys" . }}
+- {name: kubernetes-token, projected: {sources: [{serviceAccountToken: {path: token}}]}}
+{{- end }}
+{{- end }}
+
+{{/* The addresses of the voters, for KVCTL_ENDPOINTS. */}}
+{{- define "raftstore.endpoints" -}}
+{{- range $i := until (int .Values.replicas) }}
+{{- if $i }},{{ end }}{{ include "raftstore.scheme" $ }}://{{ include "raftstore.name" $ }}-{{ $i }}.{{ include "raftstore.peers" $ }}:7400
+{{- end }}
+{{- end }}
+
 {{- define "raftstore.kvctlEnv" -}}
 {{- if .Values.tls.secretName }}
 - {name: KVCTL_CACERT, value: /etc/raftstore/tls/ca.crt}
@@ -133,6 +157,12 @@ volumeMounts:
   - {name: data, mountPath: /var/lib/raftstore}
   - {name: tmp, mountPath: /tmp}
   {{- include "raftstore.credentialMounts" . | indent 2 }}
+  {{- if .Values.dataKeySecret }}
+  - {name: data-key, mountPath: /etc/raftstore/data, readOnly: true}
+  {{- end }}
+  {{- if include "raftstore.fetchesKeys" . }}
+  - {name: kubernetes-token, mountPath: /etc/raftstore/kubernetes, readOnly: true}
+  {{- end }}
   {{- if .Values.backup.keySecret }}
   - {name: backup-key, mountPath: /etc/raftstore/backup, readOnly: true}
   {{- end }}
@@ -179,6 +209,12 @@ volumeMounts:
 {{- end }}
 {{- if .Values.membersTokenSecret }}
 - --join-token-file=/etc/raftstore/members/token
+{{- end }}
+{{- if .Values.dataKeySecret }}
+- --data-key-file=/etc/raftstore/data/key
+{{- end }}
+{{- if include "raftstore.fetchesKeys" . }}
+- --issuer-token-file=https://kubernetes.default.svc=/etc/raftstore/kubernetes/token
 {{- end }}
 {{- end }}
 

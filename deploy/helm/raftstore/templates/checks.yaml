@@ -23,6 +23,18 @@
 {{- fail "The network policy would block the backups. Allow S3 in networkPolicy.extraEgress, for example with [{ports: [{port: 443}]}]." }}
 {{- end }}
 
+{{- if and .Values.dataKeySecret .Values.backup.to (empty .Values.backup.keySecret) }}
+{{- fail "With dataKeySecret, the backups must be encrypted too. Set backup.keySecret." }}
+{{- end }}
+
+{{- if and (.Values.access).enabled .Values.insecure }}
+{{- fail "access.enabled needs tls.secretName. Without TLS, anyone on the network could copy a pod's token." }}
+{{- end }}
+
+{{- if and (.Values.networkPolicy).enabled (include "raftstore.fetchesKeys" .) (empty .Values.networkPolicy.extraEgress) }}
+{{- fail "The network policy would keep the members from fetching the keys of Kubernetes. Allow its API server in networkPolicy.extraEgress." }}
+{{- end }}
+
 {{- /* Kubernetes would refuse this too, but only after the scale-down job has removed members. */}}
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "raftstore.name" .) | dig "metadata" "annotations" "raftstore/persistence" "" }}
 {{- if and $installed (ne $installed (include "raftstore.persistence" .)) }}

@@ -3,7 +3,7 @@
 {{- $release := dict "matchLabels" (omit (include "raftstore.selector" . | fromYaml) "app.kubernetes.io/component") }}
 {{- $isMember := dict "key" "app.kubernetes.io/component" "operator" "In" "values" (list "server" "read-replica") }}
 {{- $members := merge (dict "matchExpressions" (list $isMember)) $release -}}
-# It covers the voters, the read replicas and the scale-down job. Kubernetes always admits the kubelet's probes.
+# It covers the voters, the read replicas and the jobs. Kubernetes always admits the kubelet's probes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -16,7 +16,7 @@ spec:
   ingress:
     - ports: [{port: 7500}]
       from: [{podSelector: {{ toJson $members }}}]
-    # New pods and the job use the client port.
+    # New pods and the jobs use the client port.
     - ports: [{port: 7400}]
       from: {{ $policy.clients | default list | concat (list (dict "podSelector" $release)) | toJson }}
     {{- /* A rule with an empty list would admit everybody. */}}

@@ -54,8 +54,7 @@ spec:
         {{- end }}
       volumes:
         - {name: data, emptyDir: {}}
-        - {name: tmp, emptyDir: {}}
-        {{- include "raftstore.credentialVolumes" . | indent 8 }}
+        {{- include "raftstore.memberVolumes" . | indent 8 }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -1,9 +1,7 @@
 {{- $name := include "raftstore.name" . }}
 {{- $members := list }}
-{{- $endpoints := list }}
 {{- range until (int .Values.replicas) }}
 {{- $members = printf "%s-%d" $name . | append $members }}
-{{- $endpoints = printf "%s://%s-%d.%s:7400" (include "raftstore.scheme" $) $name . (include "raftstore.peers" $) | append $endpoints }}
 {{- end -}}
 # Removes the surplus members before Kubernetes deletes their pods. If the job fails, Helm leaves the pods as they are.
 apiVersion: batch/v1
@@ -43,7 +41,7 @@ spec:
             - --token-file=/etc/raftstore/members/token
             {{- end }}
           env:
-            - {name: KVCTL_ENDPOINTS, value: {{ join "," $endpoints | quote }}}
+            - {name: KVCTL_ENDPOINTS, value: {{ include "raftstore.endpoints" . | quote }}}
             {{- include "raftstore.kvctlEnv" . | indent 12 }}
           resources:
             requests: {cpu: 50m}

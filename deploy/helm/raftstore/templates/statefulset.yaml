@@ -56,6 +56,9 @@ spec:
             {{- if $backup.keySecret }}
             - --key-file=/etc/raftstore/backup/key
             {{- end }}
+            {{- if .Values.dataKeySecret }}
+            - --data-key-file=/etc/raftstore/data/key
+            {{- end }}
             {{- range .Values.restore.args }}
             - {{ quote . }}
             {{- end }}
@@ -99,8 +102,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       volumes:
-        - {name: tmp, emptyDir: {}}
-        {{- include "raftstore.credentialVolumes" . | indent 8 }}
+        {{- include "raftstore.memberVolumes" . | indent 8 }}
         {{- with $backup.keySecret }}
         - {name: backup-key, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}

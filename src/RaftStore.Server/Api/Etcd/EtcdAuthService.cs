@@ -41,7 +41,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
 
         (NewToken? made, Problem? refused) = await auth.LogInAsync(call.Service, request.Name ?? "", request.Password ?? "", call.Cancelled);
         return made is not null ? new AuthenticateResponse { Header = node.Header(), Token = made.Token }
-            : throw (refused!.Type == ProblemType.Unauthenticated ? EtcdErrors.WrongPassword() : EtcdErrors.Of(refused));
+            : throw (refused!.Type == ProblemType.Unauthenticated ? EtcdErrors.WrongPassword(refused) : EtcdErrors.Of(refused));
     }
 
     /// <summary>Creates a user.</summary>
@@ -72,7 +72,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     public async Task<AuthUsersResponse> ListUsersAsync(EtcdCall call, EmptyRequest request)
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Auth);
-        return new AuthUsersResponse { Header = node.Header(), Users = [.. rules.Accounts.Where(account => !account.IsToken).Select(user => user.Name)] };
+        return new AuthUsersResponse { Header = node.Header(), Users = [.. rules.Accounts.Where(account => account.IsUser).Select(user => user.Name)] };
     }
 
     /// <summary>Deletes a user.</summary>

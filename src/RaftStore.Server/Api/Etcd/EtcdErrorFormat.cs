@@ -146,7 +146,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
 
         // The gRPC library's text. EtcdMethodMapper passes it no other exception than that of a client who has left.
         { StatusCode: StatusCode.Unknown, Detail: "Exception was thrown by handler." } => AuditEntry.Cancelled,
-        _ when status.Detail == EtcdErrors.WrongPassword().Status.Detail => ProblemType.Unauthenticated.Name,
+        _ when EtcdErrors.IsWrongPassword(status) => ProblemType.Unauthenticated.Name,
         _ when status.Detail == EtcdErrors.CredentialEnded().Status.Detail => ProblemType.Unauthenticated.Name,
         _ => status.Detail,
     };

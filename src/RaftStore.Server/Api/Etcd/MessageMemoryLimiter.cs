@@ -28,9 +28,12 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// <summary>A list of numbers or short strings is up to this many times larger after decoding.</summary>
     private const int ListFactor = 16;
 
+    /// <summary>The limit for a request that needs no authentication. A login's password may be a JWT.</summary>
+    private const int MaxPublicBytes = 16 << 10;
+
     private static readonly TimeSpan PublicTimeout = TimeSpan.FromSeconds(10);
 
-    private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {FreeBytes} bytes.");
+    private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {MaxPublicBytes} bytes.");
 
     private static readonly Problem TooManyParts = new(ProblemType.ValueTooLarge,
         "The request has too many parts for this node's memory budget (--max-memory). Split it.");
@@ -39,7 +42,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     private readonly AsyncLocal<MeteredRequestBody> _currentBody = new();
 
     /// <summary>Checks the length of a request that needs no authentication.</summary>
-    public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
+    public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > MaxPublicBytes ? TooLongForPublic : null);
 
     /// <summary>The memory needed to send items in chunks, in bytes.</summary>
     public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemoryLimiter.ChunkBytes);
@@ -213,12 +216,12 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
         public void Hold(long bytes)
         {
-            if (bytes > FreeBytes && publicDeadline is not null)
+            if (bytes > MaxPublicBytes && publicDeadline is not null)
             {
                 throw EtcdErrors.Of(TooLongForPublic);
             }
 
-            if (bytes > FreeBytes && !(_memory ??= new(requests, context, body)).TryHold(bytes))
+            if (bytes > FreeBytes && publicDeadline is null && !(_memory ??= new(requests, context, body)).TryHold(bytes))
             {
                 throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
             }

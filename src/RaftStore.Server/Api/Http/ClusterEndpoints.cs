@@ -9,6 +9,7 @@ using RaftStore.Server.Middleware;
 using RaftStore.Services.Fairness;
 using RaftStore.Services.Health;
 using RaftStore.Services.Memory;
+using RaftStore.Storage.Encryption;
 using NodeStatus = RaftStore.Node.NodeStatus;
 
 namespace RaftStore.Server.Api.Http;
@@ -54,9 +55,7 @@ internal sealed class ClusterEndpoints(
     }
 
     /// <summary>Handles <c>GET /v1/status</c>: the status of this node.</summary>
-    private ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(Status(context, request));
-
-    private Problem? Status(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request)
     {
         long at = Parameters.At.Of(request.Target) ?? -1;
         if (host.StatusOrNull is not { } status)
@@ -66,6 +65,7 @@ internal sealed class ClusterEndpoints(
                 settings.Name, phase, host.PhaseDetail, Environment.TickCount64 - _startedMs, ServerVersion.Text, health.FindProblems(showsDetails: false)));
         }
 
+        DataKeyStatus? dataKeys = await DescribeDataKeysAsync();
         KvView? view = host.View;
         StateHash? hash = view is null ? null : FindHash(view, at);
         if (at >= 0 && hash is null)
@@ -78,8 +78,19 @@ internal sealed class ClusterEndpoints(
         // long its value is.
         bool showsTotals = view is not null
             && request.Caller.PermissionsBy(view.Table<AuthView>(), host.Host).Admin.HasFlag(AdminPermissions.Metrics);
-        Contracts.NodeStatus body = Describe(status, hash, showsTotals);
+        Contracts.NodeStatus body = Describe(status, hash, showsTotals) with { DataKeys = dataKeys };
         return common.WriteJson(context.Response, view is null ? body : WithStore(body, view, showsTotals), view?.Revision ?? 0);
+    }
+
+    private async ValueTask<DataKeyStatus?> DescribeDataKeysAsync()
+    {
+        if (host.OldKeys is not { } finder)
+        {
+            return null;
+        }
+
+        DataKeyId[]? old = await finder.FindAsync(TimeSpan.FromMilliseconds(HealthService.ProbeTimeoutMs / 2));
+        return new DataKeyStatus(finder.Current.ToString(), old?.Select(key => key.ToString()).ToArray());
     }
 
     private static StateHash? FindHash(KvView view, long at)

@@ -71,7 +71,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 
         // Client generators name their methods after the id, such as getKvByKey.
         operation.OperationId = method.ToLowerInvariant() + string.Concat(context.Description.RelativePath!.Split('/').Skip(1)
-            .SelectMany(part => part.StartsWith('{') ? ["By", part.Trim('{', '*', '}')] : new[] { part })
+            .SelectMany(part => part.StartsWith('{') ? ["By", part.Trim('{', '*', '}')] : part.Split('-'))
             .Select(word => char.ToUpperInvariant(word[0]) + word[1..]));
         operation.Summary = described.Summary;
         operation.Parameters =

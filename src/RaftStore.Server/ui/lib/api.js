@@ -2,6 +2,7 @@
 import { encode, toBase64Url } from './bytes.js';
 
 const TOKEN = 'raftstore.token';
+const SIGN_ON = 'raftstore.sign-on';
 const TIMEOUT_MS = 30_000;
 
 let authorization = sessionStorage.getItem(TOKEN);
@@ -110,6 +111,27 @@ export async function logIn(user, secret) {
     throw error;
   });
   if (authorization.startsWith('Bearer')) sessionStorage.setItem(TOKEN, authorization);
+}
+
+/** Sends the browser to an issuer. What is needed to check its return stays in this tab. */
+export async function startSignOn(issuer) {
+  const redirectUri = new URL('.', location.href).href;
+  const { url, ...start } = await (await request('v1/auth/sign-on/start', { method: 'POST', json: { issuer, redirectUri } })).json();
+  sessionStorage.setItem(SIGN_ON, JSON.stringify({ ...start, issuer, redirectUri, page: location.hash }));
+  location.assign(url);
+}
+
+/** If the browser has just returned from an issuer, exchanges its code for a login. A code that this tab has not asked for is refused. */
+export async function finishSignOn() {
+  const returned = new URLSearchParams(location.search);
+  if (!returned.has('state')) return;
+  const { state, iss, page = '', ...started } = JSON.parse(sessionStorage.getItem(SIGN_ON)) ?? {};
+  sessionStorage.removeItem(SIGN_ON);
+  history.replaceState(null, '', location.pathname + page);
+  if (returned.get('state') !== state || (returned.get('iss') ?? iss) !== iss) throw new Error('This sign-on did not begin in this tab. Try again.');
+  if (!returned.has('code')) throw new Error(`${started.issuer} has refused the sign-on: ${returned.get('error_description') ?? returned.get('error')}`);
+  const response = await request('v1/auth/sign-on/finish', { method: 'POST', json: { ...started, code: returned.get('code') } });
+  await logIn('', (await response.json()).token);
 }
 
 export function logOut() {

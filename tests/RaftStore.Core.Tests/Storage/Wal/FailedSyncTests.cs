@@ -1,4 +1,5 @@
 using RaftStore.Raft;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 
@@ -44,7 +45,8 @@ public sealed class FailedSyncTests
                     markStepBytes: 1);
                 driver.Disk.DropCaches();
                 if (Record.Exception(
-                    () => LogTailRewriter.MakeDurable(driver.Disk, LogDriver.Directory, durable.Value.Position, scanned.End, scanned.Chain)) is { } refusal)
+                    () => LogTailRewriter.MakeDurable(driver.Disk, LogDriver.Directory, durable.Value.Position, scanned.End, scanned.Chain, DataKeys.None))
+                    is { } refusal)
                 {
                     Assert.Contains("Start this node again", Assert.IsType<StorageIoException>(refusal).Message);
                     dropped++;

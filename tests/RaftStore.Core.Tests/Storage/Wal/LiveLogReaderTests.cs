@@ -1,5 +1,6 @@
 using RaftStore.Raft;
 using RaftStore.Simulation.Invariants;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Tests;
@@ -15,7 +16,7 @@ public sealed class LiveLogReaderTests
         LogDriver driver = new LogDriver().Start();
         driver.Write(Term1, batches: [.. Enumerable.Range(1, 30).Select(index => LogDriver.Batch(index, 1, 1, 3000))]);
         LiveLogReader reader = new(LogDriver.Directory, LogDriver.Cluster);
-        reader.Read(driver.Disk, EntryId.Zero, (_, _) => true);
+        reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (_, _) => true);
         Assert.Equal(new EntryId(30, 1), reader.Last);
 
         // Unreported damage shows that the damaged part is not read again.
@@ -24,12 +25,13 @@ public sealed class LiveLogReaderTests
         content[200] ^= 1;
         driver.Disk.SetContent(first, content);
         driver.Write(batches: [.. Enumerable.Range(31, 30).Select(index => LogDriver.Batch(index, 1, 1, 3000))]);
-        reader.Read(driver.Disk, EntryId.Zero, (_, _) => true);
+        reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (_, _) => true);
         Assert.Equal(new EntryId(60, 1), reader.Last);
 
-        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => reader.Read(driver.Disk, EntryId.Zero, (path, _) => path != first));
+        DataDirectoryException refusal =
+            Assert.Throws<DataDirectoryException>(() => reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (path, _) => path != first));
         Assert.Equal(first, refusal.Path);
-        Assert.Throws<DataDirectoryException>(() => reader.Read(driver.Disk, EntryId.Zero, (_, _) => true));
+        Assert.Throws<DataDirectoryException>(() => reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (_, _) => true));
     }
 
     [Fact]
@@ -38,9 +40,9 @@ public sealed class LiveLogReaderTests
         LogDriver driver = new LogDriver().Start();
         driver.Write(Term1, batches: LogDriver.Batch(1, 1));
         LiveLogReader reader = new(LogDriver.Directory, LogDriver.Cluster);
-        reader.Read(driver.Disk, EntryId.Zero, (_, _) => true);
+        reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (_, _) => true);
         driver.Write(new HardState(2, N3), batches: LogDriver.Batch(2, 2));
-        reader.Read(driver.Disk, EntryId.Zero, (_, _) => true);
+        reader.Read(driver.Disk, DataKeys.None, EntryId.Zero, (_, _) => true);
 
         Assert.Equal(new HardState(2, N3), reader.HardState);
         Assert.Equal(new EntryId(2, 2), reader.Last);

@@ -2,6 +2,7 @@ using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
 using RaftStore.Simulation.Invariants;
+using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
 
@@ -38,7 +39,7 @@ internal sealed class LogDriver
     {
         // As the data directory does for a node. The log does not sync the parent of its directory.
         DurableFiles.CreateDirectory(disk, Directory);
-        string? end = disk.FileExists($"{Directory}/hardstate") && disk.FileExists($"{Directory}/durable") ? ReadEnd(disk, snapshot) : null;
+        string? end = disk.FileExists($"{Directory}/hardstate") && disk.FileExists($"{Directory}/durable") ? ReadEnd(disk, snapshot, options) : null;
         string? pieces = end is null ? null : ReadPieces(disk, snapshot, options ?? Small);
         WriteAheadLog log;
         try
@@ -125,12 +126,12 @@ internal sealed class LogDriver
         }
     }
 
-    private static string ReadEnd(IFileSystem disk, EntryId snapshot)
+    private static string ReadEnd(IFileSystem disk, EntryId snapshot, WalOptions? options)
     {
         try
         {
             LiveLogReader reader = new(Directory, Cluster);
-            reader.Read(disk, snapshot, (_, _) => false);
+            reader.Read(disk, options?.Keys ?? DataKeys.None, snapshot, (_, _) => false);
             return $"{reader.Last}, {reader.HardState}";
         }
         catch (DataDirectoryException refusal)

@@ -15,7 +15,8 @@ public sealed class WalRecoveryTableTests
                 ? rule.BelowDurableEnd == RecoveryVerdict.Accept
                 : rule.BelowDurableEnd is RecoveryVerdict.Corrupt or RecoveryVerdict.Unsupported));
 
+    // A crash cannot leave a wrong tag under a right checksum.
     [Fact]
-    public void Rules_AtOrAfterDurableEnd_NeverReportCrashAsCorruption()
-        => Assert.All(WalRecoveryTable.Rules, rule => Assert.NotEqual(RecoveryVerdict.Corrupt, rule.FromDurableEndOn));
+    public void Rules_AtOrAfterDurableEnd_NeverReportCrashAsCorruption() => Assert.Equal(
+        RecordScanResult.NotAuthentic, Assert.Single(WalRecoveryTable.Rules, rule => rule.FromDurableEndOn == RecoveryVerdict.Corrupt).Found);
 }

@@ -83,7 +83,7 @@ public sealed class ImportInputTests
         byte[] bytes = new byte[100_000];
         new Random(1).NextBytes(bytes);
 
-        await using FileStream copy = await SeekableInput.OpenAsync("-", new MemoryStream(bytes), destination: null, CancellationToken.None);
+        await using FileStream copy = await SeekableInput.OpenAsync("-", new MemoryStream(bytes), () => TemporaryFile.Create(), CancellationToken.None);
 
         MemoryStream read = new();
         await copy.CopyToAsync(read);

@@ -14,8 +14,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     /// <summary>Reads the name from the path. Only new names are validated, because names created through etcd's API may have any characters.</summary>
     private Problem? NameIn(ApiRequest request, out string name)
     {
-        ReadOnlySpan<char> path = request.Target.Path;
-        name = Uri.UnescapeDataString(path[(path.LastIndexOf('/') + 1)..]);
+        name = AuthJson.NameIn(request);
         return auth.Knows(name) ? null : AuthJson.CheckName(name);
     }
 
@@ -104,11 +103,11 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         request = request with { Permission = RequiredPermission.Auth };
         if (HttpMethods.IsDelete(context.Request.Method))
         {
-            return await RemoveAsync(context, request, name, rules => rules.FindUser(name), NoUser(name));
+            return await RemoveAsync(context, request, name, rules => rules.FindUser(name) ?? rules.FindPerson(name), NoUser(name));
         }
 
         (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused ?? (rules!.FindUser(name) is { } user ? Write(context, AuthJson.ToUserInfo(user)) : NoUser(name));
+        return refused ?? ((rules!.FindUser(name) ?? rules.FindPerson(name)) is { } user ? Write(context, AuthJson.ToUserInfo(user)) : NoUser(name));
     }
 
     /// <summary>Handles <c>GET /v1/auth/roles</c>.</summary>
@@ -183,9 +182,5 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         return refused ?? Write(context, new NameResponse(name));
     }
 
-    private Problem? Write<T>(HttpContext context, T body)
-    {
-        context.Response.Headers.CacheControl = "no-store";
-        return common.WriteJson(context.Response, body);
-    }
+    private Problem? Write<T>(HttpContext context, T body) => common.WriteUncachedJson(context.Response, body);
 }

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Accounts;
 
 namespace RaftStore.Server.Api.Http.Auth;
@@ -17,7 +18,22 @@ internal static class AuthJson
     private static readonly Dictionary<string, AdminPermissions> AdminByName =
         Enum.GetValues<AdminPermissions>().Where(one => int.IsPow2((int)one)).ToDictionary(one => one.ToString().ToLowerInvariant());
 
-    /// <summary>Checks the name of a user, a role or a token.</summary>
+    /// <summary>The last segment of a request's path, decoded.</summary>
+    public static string NameIn(ApiRequest request)
+    {
+        ReadOnlySpan<char> path = request.Target.Path;
+        return Uri.UnescapeDataString(path[(path.LastIndexOf('/') + 1)..]);
+    }
+
+    /// <summary>Writes a response that no browser or proxy may keep.</summary>
+    /// <returns>Always null.</returns>
+    public static Problem? WriteUncachedJson<T>(this CommonHeaders common, HttpResponse response, T body)
+    {
+        response.Headers.CacheControl = "no-store";
+        return common.WriteJson(response, body);
+    }
+
+    /// <summary>Checks the name of a user, a role, a token or an issuer.</summary>
     /// <returns>The error, or null.</returns>
     public static Problem? CheckName(string name) => AuthRecord.IsPlainName(name) ? null
         : JsonBody.Invalid($"A name has 1 to {AuthRecord.MaxPlainNameLength} letters, digits, '.', '_' or '-'; '{name}' does not.");
@@ -50,7 +66,7 @@ internal static class AuthJson
         return admin.All(AdminByName.ContainsKey) ? null : JsonBody.Invalid($"'admin' must be a list of these: {string.Join(", ", AdminByName.Keys)}.");
     }
 
-    public static UserInfo ToUserInfo(AuthAccount user) => new(user.Name, user.Roles, HasPassword: user.Secret.Length > 0);
+    public static UserInfo ToUserInfo(AuthAccount user) => new(user.Name, user.Roles, HasPassword: user is { IsUser: true, Secret.Length: > 0 }, user.Issuer);
 
     public static TokenInfo ToTokenInfo(AuthAccount token) => new(token.Name, token.Roles, ToTime(token.ExpiresMs));
 

@@ -1,0 +1,81 @@
+using System.Text.Json;
+using RaftStore.Contracts;
+using RaftStore.Services.Audit;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Accounts;
+
+/// <summary>Applies an access file, in one change.</summary>
+internal sealed class AccessService(ReplicaHost host, Authorizer permissions, AuthService auth, IssuerKeys keys, ServerSettings settings)
+{
+    /// <summary>Makes the roles, users and issuers equal to those that are wanted, and then fetches the keys of the listed issuers.</summary>
+    /// <param name="isDryRun">True to make all checks, but no change.</param>
+    /// <param name="revision">The revision that the rules must have; null for any.</param>
+    public async ValueTask<(ApplyAccessResponse? Result, Problem? Problem)> ApplyAsync(
+        ServiceCallContext call, WantedAccess wanted, bool isDryRun, long? revision)
+    {
+        AccessChange[] changes = [];
+        Problem? refused = await auth.ChangeAsync(call, rules =>
+        {
+            if (revision is not null && revision != rules.Revision)
+            {
+                return AuthChangeResult.Refuse(ProblemType.ConditionFailed, "The users, roles or issuers have changed since they were read.");
+            }
+
+            AuthChangeResult plan = AccessPlan.Of(rules, wanted);
+            changes = plan.Change is null ? [] : Describe(rules, plan.Change);
+            return isDryRun && plan.Change is not null ? new AuthChangeResult(null, auth.Check(rules, plan.Change)) : plan;
+        });
+        if (refused is not null)
+        {
+            return (null, refused);
+        }
+
+        if (isDryRun)
+        {
+            return (new ApplyAccessResponse(changes, []), null);
+        }
+
+        IEnumerable<string> locked = wanted.Users.Where(user => permissions.Rules?.FindUser(user.Name)?.Secret == AuthAccount.LockedSecret)
+            .Select(user => $"The user {user.Name} has no password yet. Set one with kvctl user password.");
+        return (new ApplyAccessResponse(changes, [.. locked, .. await RefreshAsync(wanted.Issuers)]), null);
+    }
+
+    /// <summary>The change is already made, so an issuer that hangs must not make the request time out.</summary>
+    /// <returns>The warnings.</returns>
+    private async Task<List<string>> RefreshAsync(IReadOnlyList<AuthIssuer> issuers)
+    {
+        Task[] refreshes = [.. issuers.Select(issuer => keys.RefreshAsync(issuer.Name))];
+        await Task.WhenAny(Task.WhenAll(refreshes), host.DelayAsync(settings.RequestTimeoutMs / 3, CancellationToken.None));
+        List<string> warnings = [];
+        foreach ((AuthIssuer issuer, Task refresh) in issuers.Zip(refreshes))
+        {
+            string? failure = refresh.IsCompleted ? keys.FailureOf(issuer.Name) : $"The issuer {issuer.Name} has not responded yet.";
+            if (failure is not null)
+            {
+                warnings.Add($"{failure} The nodes will try again.");
+            }
+        }
+
+        return warnings;
+    }
+
+    private static AccessChange[] Describe(AuthView rules, AuthChange change) =>
+    [
+        .. change.Puts.Select(record => Describe(rules.FindSameAs(record), record)),
+        .. change.Removals.Select(record => Describe(record, after: null)),
+    ];
+
+    private static AccessChange Describe(AuthRecord? before, AuthRecord? after)
+    {
+        AuthRecord record = (after ?? before)!;
+        string action = (before, after) switch { (null, _) => "add", (_, null) => "delete", _ => "change" };
+        string kind = record switch { AuthRole => "role", AuthIssuer => "issuer", AuthAccount { IsToken: true } => "token", _ => "user" };
+        string[] old = AuditedGrants.GrantsOf(before);
+        string[] now = AuditedGrants.GrantsOf(after);
+        return new AccessChange(action, kind, record.Name, Parse(now.Except(old)), Parse(old.Except(now)));
+
+        static JsonElement[] Parse(IEnumerable<string> grants) => [.. grants.Select(grant => JsonElement.Parse(grant))];
+    }
+}

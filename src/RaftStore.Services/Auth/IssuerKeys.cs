@@ -1,0 +1,173 @@
+using System.Collections.Concurrent;
+using RaftStore.Node;
+using RaftStore.Raft;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Issuers;
+using AsyncExclusiveLock = DotNext.Threading.AsyncExclusiveLock;
+
+namespace RaftStore.Services.Auth;
+
+/// <summary>Keeps the replicated copy of each issuer's keys up to date (ADR 56). The leader asks regularly, so that a withdrawn key stops. Any node asks when
+/// it sees a signature that it cannot verify, so that a new key works with its first token. Only a change is written to the log. Thread-safe.</summary>
+internal sealed partial class IssuerKeys(ReplicaHost host, Authorizer permissions, IIssuerTransport transport, ServerSettings settings, ILogger<IssuerKeys> log)
+{
+    /// <summary>How often the leader asks, in milliseconds. A withdrawn key works for at most about this long.</summary>
+    public const int RefreshMs = 60_000;
+
+    /// <summary>The least time between two fetches for tokens, in milliseconds. So forged tokens cannot flood an issuer, nor keep its next key out.</summary>
+    public const int SearchMs = 1000;
+
+    private static readonly Problem NotStored = new(ProblemType.NotReady, "The issuer's new keys could not be stored. Try again.");
+
+    private readonly ConcurrentDictionary<string, FetchState> _states = new(StringComparer.Ordinal);
+
+    /// <summary>Why this node's last attempts have failed, a sentence for each issuer. A follower does not retry, so its failures expire.</summary>
+    public IEnumerable<string> Failures => (permissions.Rules?.Issuers ?? []).Select(issuer => FailureOf(issuer.Name)).OfType<string>();
+
+    /// <inheritdoc cref="Failures"/>
+    public string? FailureOf(string issuer) =>
+        _states.GetValueOrDefault(issuer)?.Failure is { } failure && host.Clock.NowMs - failure.TimeMs < 2 * RefreshMs ? failure.Message : null;
+
+    /// <summary>Refreshes all issuers whenever this node leads. Runs until cancelled.</summary>
+    public async Task RunAsync(CancellationToken stoppingToken)
+    {
+        while (true)
+        {
+            await host.DelayAsync(RefreshMs, stoppingToken);
+            if (host.StartedReplica.Status.Role == RaftRole.Leader && permissions.Rules is { } rules)
+            {
+                await Task.WhenAll(rules.Issuers.Select(issuer => RefreshAsync(issuer.Name)));
+            }
+        }
+    }
+
+    /// <summary>Fetches an issuer's keys now. <see cref="FailureOf"/> then tells whether that has failed.</summary>
+    public Task RefreshAsync(string issuer) => JoinFetchAsync(issuer, pauseMs: 0);
+
+    /// <summary>Fetches an issuer's keys because a stranger's request may need something new.</summary>
+    /// <returns>An error if the cluster could not store what was fetched; otherwise null.</returns>
+    public Task<Problem?> SearchAsync(string issuer) => JoinFetchAsync(issuer, SearchMs);
+
+    [LoggerMessage(1152, LogLevel.Information, "The issuer {Issuer} now has the keys [{Keys}]")]
+    private static partial void LogChanged(ILogger logger, string issuer, string keys);
+
+    [LoggerMessage(1153, LogLevel.Warning, "{Failure}")]
+    private static partial void LogFailed(ILogger logger, string failure);
+
+    private FetchState StateOf(string issuer) => _states.GetOrAdd(issuer, _ => new FetchState(new AsyncExclusiveLock()));
+
+    /// <summary>Waits for a fetch that begins after this call. All who wait share it.</summary>
+    /// <param name="pauseMs">How long after the previous fetch this one may begin.</param>
+    private async Task<Problem?> JoinFetchAsync(string issuer, int pauseMs)
+    {
+        FetchState state = StateOf(issuer);
+        long begunBefore = state.Begun;
+        await state.Gate.AcquireAsync();
+        try
+        {
+            if (state.Begun == begunBefore)
+            {
+                long leftMs = state.BegunMs + pauseMs - host.Clock.NowMs;
+                if (leftMs > 0)
+                {
+                    await host.DelayAsync((int)leftMs, CancellationToken.None);
+                }
+
+                state.Begun++;
+                state.BegunMs = host.Clock.NowMs;
+                state.Unstored = await FetchAndStoreAsync(issuer, state);
+            }
+
+            return state.Unstored;
+        }
+        finally
+        {
+            state.Gate.Release();
+        }
+    }
+
+    private async Task<Problem?> FetchAndStoreAsync(string name, FetchState state)
+    {
+        AuthIssuer? asked = null;
+        AuthIssuer? fetched = null;
+        while (permissions.Rules is { } rules && rules.FindIssuer(name) is { } issuer)
+        {
+            // If another node has stored keys meanwhile, they may be newer than those that were fetched here.
+            if (!ReferenceEquals(issuer, asked))
+            {
+                asked = issuer;
+                fetched = await TryFetchAsync(issuer, state);
+                continue;
+            }
+
+            if (fetched is null || fetched.HasSameContentAs(issuer))
+            {
+                break;
+            }
+
+            AuthChange change = new(rules.Revision, rules.IsEnabled) { Puts = [fetched] };
+            long deadlineMs = host.Clock.NowMs + settings.RequestTimeoutMs;
+            WriteOutcome outcome = await host.StartedReplica.WriteAsync(GuardedCommand.Encode(Credential.Cluster, change.Encode()), deadlineMs);
+            if (outcome.Certainty != WriteCertainty.Applied || await host.StartedReplica.ConfirmReadAsync(deadlineMs) != RefusalReason.None)
+            {
+                return NotStored;
+            }
+
+            if (outcome.Result.Status != Kv.KvStatus.ConditionFailed)
+            {
+                string keys = string.Join(", ", fetched.Keys.Select(key => UntrustedJson.Quote(JwkSet.IdOf(key))));
+                LogChanged(log, name, keys);
+                break;
+            }
+        }
+
+        return null;
+    }
+
+    /// <returns>Null if the fetch has failed.</returns>
+    private async Task<AuthIssuer?> TryFetchAsync(AuthIssuer issuer, FetchState state)
+    {
+        try
+        {
+            AuthIssuer fetched = await Discovery.FetchAsync(transport, issuer);
+            Report(state, fetched.Keys.Count > 0 ? null : $"The issuer {issuer.Name} publishes no key for RS, PS or ES algorithms.");
+            return fetched;
+        }
+        catch (IssuerException failure)
+        {
+            Report(state, $"The keys of the issuer {issuer.Name} cannot be fetched: {failure.Message}.");
+            return null;
+        }
+    }
+
+    private void Report(FetchState state, string? failure)
+    {
+        if (failure is not null && failure != state.Failure?.Message)
+        {
+            LogFailed(log, failure);
+        }
+
+        state.Failure = failure is null ? null : new FetchFailure(failure, host.Clock.NowMs);
+    }
+
+    private sealed record FetchFailure(string Message, long TimeMs);
+
+    /// <param name="Gate">Lets one request at a time ask the issuer.</param>
+    private sealed record FetchState(AsyncExclusiveLock Gate)
+    {
+        /// <summary>How many fetches have begun.</summary>
+        public long Begun
+        {
+            get => Volatile.Read(ref field);
+            set => Volatile.Write(ref field, value);
+        }
+
+        /// <summary>When the last one began.</summary>
+        public long BegunMs { get; set; } = int.MinValue;
+
+        /// <summary>Why its result could not be stored, or null.</summary>
+        public Problem? Unstored { get; set; }
+
+        public FetchFailure? Failure { get; set; }
+    }
+}
