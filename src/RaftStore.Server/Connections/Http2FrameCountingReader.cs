@@ -7,6 +7,8 @@ using RaftStore.Cluster.Limits;
 namespace RaftStore.Server.Connections;
 
 /// <summary>Counts the frames of an HTTP/2 connection, and closes the connection if they exceed the <see cref="Http2FrameRateLimiter"/>.</summary>
+/// <remarks>Frames are counted before Kestrel gets them, because Kestrel 10.0.12 starts their handlers before it calls <c>AdvanceTo</c>. It copies at most a
+/// few kilobytes of each read, and never waits for a frame to be complete.</remarks>
 internal sealed class Http2FrameCountingReader(
     ConnectionContext connection, IDuplexPipe transport, ClientPipeWriter output, Http2FrameRateLimiter budget, RetainedStreams retained,
     NewStreamPacer pacer, ILogger log) : PipeReader, IDuplexPipe
@@ -19,6 +21,10 @@ internal sealed class Http2FrameCountingReader(
     private static readonly LogThrottle Floods = new(intervalMs: 10_000);
 
     private ReadOnlySequence<byte> _read;
+
+    /// <summary>The bytes that are counted, and that Kestrel has not consumed yet.</summary>
+    private long _countedBytes;
+
     private bool _isOverBudget;
     private bool _isInBurst;
 
@@ -57,26 +63,28 @@ internal sealed class Http2FrameCountingReader(
         }
 
         ValueTask<ReadResult> reading = transport.Input.ReadAsync(cancellationToken);
-        if (budget.HasNewStreams && (reading.IsCompleted || retained.NewCount > NewStreamPacer.MinStreams))
+        if (_countedBytes == 0 && budget.HasNewStreams && (reading.IsCompleted || retained.NewCount > NewStreamPacer.MinStreams))
         {
             // Go to the end of the thread pool's common queue, behind those streams.
             await Task.Yield();
             retained.ChargeRejected(Environment.TickCount64);
         }
 
-        EndBurst();
+        if (_countedBytes == 0)
+        {
+            EndBurst();
+        }
+
         ReadResult result = await reading;
-        result = Pace(result);
-        _read = result.Buffer;
-        return result;
+        return Count(result);
     }
 
     /// <inheritdoc/>
+    /// <remarks>A read may have to wait for its turn, which only <see cref="ReadAsync"/> can do.</remarks>
     public override bool TryRead(out ReadResult result)
     {
-        bool isThere = transport.Input.TryRead(out result);
-        _read = result.Buffer;
-        return isThere;
+        result = default;
+        return false;
     }
 
     /// <inheritdoc/>
@@ -85,7 +93,7 @@ internal sealed class Http2FrameCountingReader(
     /// <inheritdoc/>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
-        _isOverBudget = !budget.TryTake(_read.Slice(0, consumed), output.SentBytes, Environment.TickCount64);
+        _countedBytes -= _read.Slice(0, consumed).Length;
         _read = default;
         transport.Input.AdvanceTo(consumed, examined);
     }
@@ -107,17 +115,29 @@ internal sealed class Http2FrameCountingReader(
         return transport.Input.CompleteAsync(exception);
     }
 
-    /// <summary>Leaves the streams that must not begin yet to the next read.</summary>
-    private ReadResult Pace(ReadResult read)
+    /// <summary>Shortens a read to the bytes that are counted. Once those are consumed, it counts the next ones.</summary>
+    private ReadResult Count(ReadResult read)
     {
-        if (budget.LengthOfStreams(read.Buffer, NewStreamPacer.MinStreams) == read.Buffer.Length)
+        if (_countedBytes == 0)
         {
-            return read;
+            _countedBytes = Pace(read.Buffer);
+            _isOverBudget = !budget.TryTake(read.Buffer.Slice(0, _countedBytes), output.SentBytes, Environment.TickCount64);
+        }
+
+        _read = read.Buffer.Slice(0, _countedBytes);
+        return new ReadResult(_read, read.IsCanceled, read.IsCompleted && _countedBytes == read.Buffer.Length);
+    }
+
+    /// <returns>The length of the bytes without the streams that must not begin yet.</returns>
+    private long Pace(in ReadOnlySequence<byte> bytes)
+    {
+        if (budget.LengthOfStreams(bytes, NewStreamPacer.MinStreams) == bytes.Length)
+        {
+            return bytes.Length;
         }
 
         _isInBurst = true;
-        long length = budget.LengthOfStreams(read.Buffer, pacer.BeginBurst());
-        return new ReadResult(read.Buffer.Slice(0, length), read.IsCanceled, isCompleted: false);
+        return budget.LengthOfStreams(bytes, pacer.BeginBurst());
     }
 
     private void EndBurst()

@@ -30,6 +30,24 @@ public sealed class NewStreamPacerTests
         Assert.Equal(12 * FrameBytes, await ReadAsync(first));
     }
 
+    // A stream that was counted after its handler had begun passed for a rejected one, and the end of its handler then reset it.
+    [Fact]
+    public async Task Handlers_ThatBeginBeforeTheirReadIsConsumed_AreNotTakenForRejectedStreams()
+    {
+        RetainedStreams retained = new(memory: null!);
+        PipeReader reader = Connect(new NewStreamPacer(maxStreams: 2), retained);
+
+        ReadResult first = await reader.ReadAsync();
+        retained.BeginHandler(stream: 1);
+        reader.AdvanceTo(first.Buffer.GetPosition(PrefaceBytes + FrameBytes));
+        ReadResult rest = await reader.ReadAsync();
+        retained.BeginHandler(stream: 3);
+        reader.AdvanceTo(rest.Buffer.End);
+
+        Assert.Equal(FrameBytes, rest.Buffer.Length);
+        Assert.Equal(0, retained.NewCount);
+    }
+
     [Fact]
     public void LengthOfStreams_AfterAPartOfAFrameHeader_EndsAtAFrame()
     {
@@ -42,13 +60,13 @@ public sealed class NewStreamPacerTests
         }
     }
 
-    private static Http2FrameCountingReader Connect(NewStreamPacer pacer)
+    private static Http2FrameCountingReader Connect(NewStreamPacer pacer, RetainedStreams? retained = null)
     {
         Transport transport = new(PipeReader.Create(new ReadOnlySequence<byte>(Burst)), new Pipe().Writer);
         DefaultConnectionContext connection = new() { Transport = transport };
         ClientPipeWriter output = new(connection, client: default!, meter: null, new ActiveClientCounter(), NullLogger.Instance);
-        Http2FrameRateLimiter frames = new(maxStreams: 100);
-        return new Http2FrameCountingReader(connection, transport, output, frames, new RetainedStreams(output.Memory), pacer, NullLogger.Instance);
+        Http2FrameRateLimiter frames = new(maxStreams: 100, retained);
+        return new Http2FrameCountingReader(connection, transport, output, frames, retained ?? new RetainedStreams(output.Memory), pacer, NullLogger.Instance);
     }
 
     private static async Task<long> ReadAsync(PipeReader reader)
