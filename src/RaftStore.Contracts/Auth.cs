@@ -15,7 +15,8 @@ public sealed record PutUserRequest(string? Password = null, IReadOnlyList<strin
 
 /// <summary>A user, without the password.</summary>
 /// <param name="Roles">The names of the user's roles.</param>
-/// <param name="HasPassword">False if the user can only authenticate with a client certificate or a platform's token.</param>
+/// <param name="HasPassword">False if the user can only authenticate with a client certificate or a platform's token. In an access file, it is also true
+/// for a user whose password is not set yet.</param>
 /// <param name="Issuer">For a person who has signed on, the issuer's name; otherwise absent.</param>
 public sealed record UserInfo(string Name, IReadOnlyList<string> Roles, bool HasPassword = false, string? Issuer = null);
 

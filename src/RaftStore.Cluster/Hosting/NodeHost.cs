@@ -327,7 +327,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     {
         try
         {
-            return DataKeys.Load(_settings.DataKeyFile);
+            return DataKeys.Load(_settings.DataKeyFile, _settings.DataPath);
         }
         catch (KeyFileException failure)
         {

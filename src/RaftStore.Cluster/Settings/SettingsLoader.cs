@@ -28,8 +28,7 @@ internal static class SettingsLoader
         CheckName(flags, given.Name, listed);
         CheckPlacement(given, joins);
         CheckSecurity(given);
-        string dataPath = Path.GetFullPath(flags.Has("data") ? given.DataPath : Path.Combine("data", given.Name));
-        CheckEncryption(given, dataPath);
+        CheckEncryption(given);
         InitialMember? own = listed.FirstOrDefault(member => member.Name == given.Name);
         ClientUrl[] listen = Listen(flags, given.Listen, given.IsInsecure || flags.Has("tls-cert"));
         HostPort peerListen = PeerListen(flags, given.PeerListen, own, given.IsInsecure || flags.Has("peer-tls-cert"));
@@ -43,7 +42,7 @@ internal static class SettingsLoader
 
         return WithTimeouts(given) with
         {
-            DataPath = dataPath,
+            DataPath = Path.GetFullPath(flags.Has("data") ? given.DataPath : Path.Combine("data", given.Name)),
             Listen = [.. listen.Select(url => url.ToString())],
             MetricsListen = MetricsListen(flags, given.MetricsListen, [peerListen.Port, .. listen.Select(url => url.Endpoint.Port)]),
             PeerListen = peerListen.ToString(),
@@ -222,16 +221,11 @@ internal static class SettingsLoader
         return paths;
     }
 
-    private static void CheckEncryption(ServerSettings given, string dataPath)
+    private static void CheckEncryption(ServerSettings given)
     {
         if (given.DataKeyFile is null)
         {
             return;
-        }
-
-        if (Path.GetFullPath(given.DataKeyFile).StartsWith(Path.TrimEndingDirectorySeparator(dataPath) + Path.DirectorySeparatorChar, StringComparison.Ordinal))
-        {
-            throw given.Flags.Invalid("data-key-file", "is inside the data directory, so whoever copies the data would get the key too: move it.");
         }
 
         if (Inode.At(given.DataKeyFile) is { IsPipe: true })

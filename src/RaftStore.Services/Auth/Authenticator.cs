@@ -18,7 +18,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     /// <summary>The memory of a cached token, without its text.</summary>
     private const int KnownBytes = 300;
 
-    /// <summary>The cache holds at least 10,000 of the cluster's own tokens. A JWT takes six times as much, so a large node gives the cache more.</summary>
+    /// <summary>The cache holds at least 10,000 of the cluster's own tokens. A JWT takes twelve times as much, so a large node gives the cache more.</summary>
     private readonly long _maxKnownBytes = Math.Max(4 << 20, settings.MaxMemoryBytes / 256);
 
     private readonly ConditionalWeakTable<X509Certificate2, CertificateNames> _names = [];
@@ -94,8 +94,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         Caller anonymous, AuthView? rules, string presented, bool extendsLogin, bool isStale = false)
     {
         ReadOnlySpan<char> token = TokenIn(presented);
-        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || !IsValid(known.Caller, rules)
-            || (known.Caller.Jwt is { } jwt && jwt.Revision != rules!.Revision))
+        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || !IsValid(known.Caller, rules))
         {
             return FindAsync(anonymous, token.ToString(), extendsLogin, isStale);
         }
@@ -203,7 +202,9 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
     private void Remember(string token, ValidatedToken known)
     {
-        if (Interlocked.Add(ref _knownBytes, KnownBytes + (sizeof(char) * token.Length)) > _maxKnownBytes)
+        // The parsed claims of a JWT take about as much as its text.
+        int copies = known.Caller.Jwt is null ? 1 : 2;
+        if (Interlocked.Add(ref _knownBytes, KnownBytes + (copies * sizeof(char) * token.Length)) > _maxKnownBytes)
         {
             _known.Clear();
             Volatile.Write(ref _knownBytes, 0);

@@ -1,5 +1,7 @@
 using System.Net;
+using System.Text.Json;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Issuers;
 
 namespace RaftStore.Services.Auth;
 
@@ -38,7 +40,8 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>True if the caller is authenticated.</summary>
     public bool IsAuthenticated => Account != 0;
 
-    /// <summary>The caller's credential. A login may have been extended or evicted since the request began.</summary>
+    /// <summary>The caller's credential. Since the request began, a login may have been extended or evicted, and a JWT may have become another
+    /// user's.</summary>
     /// <param name="view">The node's latest state; null while it loads a snapshot.</param>
     public Credential CredentialOn(KvView? view)
     {
@@ -47,6 +50,11 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
         if (Login != UInt128.Zero && view is not null)
         {
             expiresMs = view.Table<LoginsView>().TryFind(Login, out LoginSession login) ? login.ExpiresMs : LongAgoMs;
+        }
+
+        if (Jwt is not null && view is not null && !Jwt.IsStillOf(Name, view.Table<AuthView>()))
+        {
+            expiresMs = LongAgoMs;
         }
 
         return new Credential(Account, SecretRevision, expiresMs) { IssuerKey = Jwt?.Key ?? 0, IssuerRule = Jwt?.Rule ?? 0 };
@@ -63,5 +71,25 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
 /// <param name="Subject">The claim <c>sub</c>; null if the token has none.</param>
 /// <param name="Key">See <see cref="Credential.IssuerKey"/>.</param>
 /// <param name="Rule">See <see cref="Credential.IssuerRule"/>.</param>
-/// <param name="Revision">The revision of the rules by which the token was judged.</param>
-internal sealed record JwtIdentity(string Issuer, string? Subject, long Key, long Rule, long Revision);
+internal sealed record JwtIdentity(string Issuer, string? Subject, JsonElement Claims, long Key, long Rule)
+{
+    /// <summary>The last revision of the rules at which the claims have led to the token's user.</summary>
+    private long _matchedRevision = -1;
+
+    /// <summary>False once the first matching rule no longer names the user for whom the token was verified. Thread-safe.</summary>
+    public bool IsStillOf(string? user, AuthView rules)
+    {
+        if (Volatile.Read(ref _matchedRevision) == rules.Revision)
+        {
+            return true;
+        }
+
+        if (rules.FindIssuerByUrl(Issuer) is not { } issuer || Jwt.FindRule(issuer, Claims)?.User != user)
+        {
+            return false;
+        }
+
+        Volatile.Write(ref _matchedRevision, rules.Revision);
+        return true;
+    }
+}

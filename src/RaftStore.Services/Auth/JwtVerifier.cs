@@ -88,7 +88,7 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
 
     private static Verdict FindUser(Jwt token, AuthView rules, AuthIssuer issuer, string key)
     {
-        if (issuer.Rules.FirstOrDefault(rule => !rule.IsForPeople && rule.Claims.All(claim => Jwt.Matches(claim, token.Claims))) is not { } rule)
+        if (Jwt.FindRule(issuer, token.Claims) is not { } rule)
         {
             return new Verdict(Check.Rule, $"no rule of the issuer {issuer.Name} matches the claims of {Quote(token.Subject)}. Add one with kvctl issuer map");
         }
@@ -102,7 +102,7 @@ internal sealed partial class JwtVerifier(ReplicaHost host, Authorizer permissio
         {
             SecretRevision = Credential.NoSecret,
             ExpiresMs = token.TimeMs("exp")!.Value,
-            Jwt = new JwtIdentity(issuer.Url, token.Subject, issuer.IdOf(key), issuer.IdOf(rule), rules.Revision),
+            Jwt = new JwtIdentity(issuer.Url, token.Subject, token.Claims, issuer.IdOf(key), issuer.IdOf(rule)),
         };
         return new Verdict(Failed: null) { Issuer = issuer, Caller = caller };
     }

@@ -51,6 +51,10 @@ internal sealed record Jwt(string Algorithm, string? KeyId, JsonElement Claims, 
         return new Jwt(algorithm, header.Text("kid"), claims, Encoding.ASCII.GetBytes(token, 0, head.Length + 1 + payload.Length), signature);
     }
 
+    /// <summary>The rule that names the user of a bearer token with these claims; null if none matches.</summary>
+    public static IssuerRule? FindRule(AuthIssuer issuer, JsonElement claims) =>
+        issuer.Rules.FirstOrDefault(rule => !rule.IsForPeople && rule.Claims.All(pattern => Matches(pattern, claims)));
+
     /// <summary>True if one of the sets of claims matches the pattern. Numbers, true and false match as they are written.</summary>
     public static bool Matches(ClaimPattern pattern, params IEnumerable<JsonElement> claims)
     {

@@ -37,8 +37,23 @@ public sealed class DataKeys
     internal Action<Span<byte>> FillRandom { get; init; } = RandomNumberGenerator.Fill;
 
     /// <summary>Reads a <see cref="KeyFile"/>; <see cref="None"/> for a null path.</summary>
-    /// <exception cref="KeyFileException">The file cannot be used.</exception>
-    public static DataKeys Load(string? path) => path is null ? None : new DataKeys(KeyFile.Read(path).Select(Decode));
+    /// <param name="dataPath">The directory that the keys protect, if there is one.</param>
+    /// <exception cref="KeyFileException">The file cannot be used, or is inside that directory.</exception>
+    public static DataKeys Load(string? path, string? dataPath = null)
+    {
+        if (path is null)
+        {
+            return None;
+        }
+
+        byte[][] lines = KeyFile.Read(path);
+        if (dataPath is not null && IsInside(path, dataPath))
+        {
+            throw new KeyFileException($"{path} is inside the data directory, so whoever copies the data would get the key too: move it.");
+        }
+
+        return new DataKeys(lines.Select(Decode));
+    }
 
     /// <summary>True if <paramref name="recorded"/> is a state hash as <see cref="Conceal(UInt128)"/> has stored it, with any of the keys or with
     /// none.</summary>
@@ -73,6 +88,15 @@ public sealed class DataKeys
         return new Cipher(derived, FillRandom);
     }
 
+    /// <summary>Either path may lead through links.</summary>
+    private static bool IsInside(string file, string directory)
+    {
+        string prefix = Path.TrimEndingDirectorySeparator(RealPathOf(directory)) + Path.DirectorySeparatorChar;
+        return RealPathOf(file).StartsWith(prefix, StringComparison.Ordinal);
+
+        static string RealPathOf(string path) => (OperatingSystem.IsLinux() ? Libc.RealPath(path, buffer: 0) : null) ?? Path.GetFullPath(path);
+    }
+
     /// <summary>A key is the same in every notation, so that it still works after a secret store has changed that.</summary>
     private static byte[] Decode(byte[] line)
     {
@@ -82,7 +106,12 @@ public sealed class DataKeys
         }
 
         string text = Encoding.ASCII.GetString(line);
-        return text.EndsWith('=') ? Convert.FromBase64String(text) : Convert.FromHexString(text.Length % 2 == 0 ? text : $"0{text}");
+        if (text.EndsWith('='))
+        {
+            return Convert.FromBase64String(text);
+        }
+
+        return Convert.FromHexString(text.Length % 2 == 0 ? text : $"0{text}");
     }
 
     private static UInt128 Conceal(byte[] secret, UInt128 hash)

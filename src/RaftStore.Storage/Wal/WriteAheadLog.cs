@@ -347,7 +347,16 @@ public sealed class WriteAheadLog : IDisposable
         DeleteSegments([.. scanned.Leftovers, .. scanned.Spares]);
         _files.SyncDirectory(_directory);
         _checkpoint!.Clear();
-        BeginNextSegment();
+        try
+        {
+            BeginNextSegment();
+        }
+        catch (StorageIoException full) when (full.IsDiskFull)
+        {
+            string reason = $"the disk is full, and a new data key needs a new segment of {_options.SegmentBytes >> 20} MiB";
+            throw new StorageIoException(full.Operation, full.Path, full.OffsetBytes, full.Errno, reason, full);
+        }
+
         Sync();
     }
 

@@ -88,7 +88,7 @@ internal static class RecoverCommand
             throw new DataDirectoryException(path, -1, "there is no such directory: correct --data");
         }
 
-        using DataDirectory directory = DataDirectory.Open(files, path, requiresLog: false, LoadKeys(keyFile));
+        using DataDirectory directory = DataDirectory.Open(files, path, requiresLog: false, LoadKeys(keyFile, path));
         if (directory.Identity is { IsReadReplica: true } replica && !acceptsReadReplica)
         {
             throw new DataDirectoryException(path, -1, $"{replica.Name} is a read replica, and may be far behind the voters",
@@ -137,11 +137,11 @@ internal static class RecoverCommand
             """);
     }
 
-    private static DataKeys LoadKeys(string? keyFile)
+    private static DataKeys LoadKeys(string? keyFile, string dataPath)
     {
         try
         {
-            return DataKeys.Load(keyFile);
+            return DataKeys.Load(keyFile, dataPath);
         }
         catch (KeyFileException failure)
         {

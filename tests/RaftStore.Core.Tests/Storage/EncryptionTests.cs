@@ -1,5 +1,6 @@
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
+using RaftStore.Simulation.Invariants;
 using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
@@ -109,6 +110,39 @@ public sealed class EncryptionTests
             byte[] content = copy.Disk.Content(Segment);
             return content.AsSpan(FindEncryptedRecord(content, out _) + RecordHeader.Bytes + sizeof(uint), Cipher.NonceBytes).ToArray();
         }
+    }
+
+    [Fact]
+    public void SimulatorsCheck_CopiesOfOneDiskChooseOneNonce_Fails()
+    {
+        WalOptions broken = LogDriver.Small with { Keys = new DataKeys([New]) { FillRandom = nonce => nonce.Clear() } };
+        LogDriver original = new LogDriver { Options = broken }.Start();
+        original.Write(new HardState(1, default));
+        NonceInvariants nonces = new();
+
+        Assert.Equal(1, nonces.Scan(CopyWith(payload: 1), LogDriver.Directory));
+        Assert.Contains("uses the nonce", Assert.ThrowsAny<Exception>(() => nonces.Scan(CopyWith(payload: 2), LogDriver.Directory)).Message);
+
+        ScriptedDisk CopyWith(byte payload)
+        {
+            LogDriver copy = new LogDriver(original.Disk.Clone()) { Options = broken }.Start();
+            copy.Write(batches: [LogDriver.Batch(1, 1, payload: payload)]);
+            return copy.Disk;
+        }
+    }
+
+    [Fact]
+    public void KeyChange_OnAFullDisk_NamesTheCauseAndLeavesTheOldKeyInUse()
+    {
+        LogDriver old = new LogDriver { Options = With(Old) }.Start();
+        old.Write(new HardState(1, default), batches: [LogDriver.Batch(1, 1)]);
+        ScriptedDisk disk = old.Disk.Clone();
+        disk.CapacityBytes = disk.UsedBytes + 4096;
+
+        StorageIoException full = Assert.Throws<StorageIoException>(() => new LogDriver(disk) { Options = With(New, Old) }.Start());
+
+        Assert.Contains("a new data key needs", full.Message);
+        Assert.Single(new LogDriver(disk) { Options = With(Old) }.Start().Recovered.Batches);
     }
 
     [Fact]

@@ -71,6 +71,15 @@ public sealed class AccessFileTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task User_WhosePasswordIsNotSetYet_IsListedWithoutOneButExportedAsApplied()
+    {
+        await ExpectAsync(0, "has no password yet", "auth", "apply", Write("""{"users":[{"name":"ada","roles":[],"hasPassword":true}]}"""));
+
+        Assert.Matches(@"ada[ -]+no", await ExpectAsync(0, "", "user", "list"));
+        Assert.True((bool)JsonNode.Parse(await ExpectAsync(0, "", "auth", "export"))!["users"]![0]!["hasPassword"]!);
+    }
+
+    [Fact]
     public async Task File_Wrong_ChangesNothing()
     {
         long revision = await RevisionAsync();

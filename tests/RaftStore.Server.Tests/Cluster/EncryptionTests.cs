@@ -102,6 +102,20 @@ public sealed class EncryptionTests : IDisposable
         await cluster.HoldsAsync("no old key is reported", async () => await CountOldKeysAsync(node) == 0);
     }
 
+    [Fact]
+    public async Task Key_InsideTheDataDirectoryBehindLinks_IsRefused()
+    {
+        string data = Directory.CreateDirectory(_directory.PathOf("data")).FullName;
+        await File.WriteAllTextAsync(Path.Combine(data, "key"), NewKey());
+        File.CreateSymbolicLink(KeyFile, Path.Combine(data, "key"));
+        string link = Directory.CreateSymbolicLink(_directory.PathOf("link"), data).FullName;
+
+        using IRunningProgram recover = Launchers.Any.Start(["recover", "--data", link, "--data-key-file", KeyFile]);
+
+        Assert.Equal(2, await recover.ExitCodeAsync());
+        Assert.Contains("is inside the data directory", recover.Output);
+    }
+
     private static string NewKey() => RandomNumberGenerator.GetHexString(64);
 
     /// <summary>Writes enough for a snapshot. The values cannot be compressed.</summary>

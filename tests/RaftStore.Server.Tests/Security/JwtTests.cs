@@ -145,6 +145,24 @@ public sealed class JwtTests : IDisposable
         Assert.Equal(200, await StatusAsync(_http, Sign("ada"), Put, "1"));
     });
 
+    [Fact]
+    public void Rule_PlacedFirst_EndsOnlyTheWatchesOfTokensThatItGivesAnotherUser() => Run(async () =>
+    {
+        string demoted = Sign("ada", (_, claims) => claims["ref"] = "fork");
+        WatchRequest request = new() { CreateRequest = new() { Key = "ada/k"u8.ToArray() } };
+        using var ended = _cluster.Grpc(_follower, demoted).Open(EtcdMethods.Watch, request);
+        using var kept = _cluster.Grpc(_follower, Sign("ada")).Open(EtcdMethods.Watch, request);
+        await ended.ReadAsync();
+        await kept.ReadAsync();
+
+        await AddIssuerAsync("""[{"claims":{"/ref":"fork"},"user":"bob"},""" + Rules[1..], FakeIssuer.Audience);
+        await _accounts.AsRootAsync(Put, "secret");
+
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(ended.ReadAsync)).StatusCode);
+        Assert.Single((await kept.ReadAsync())!.Events!);
+        Assert.Equal(403, await StatusAsync(_http, demoted, Put, "1"));
+    });
+
     // The nodes' responses from the issuer overtake each other, and an older one must not remove a newer key.
     [Fact]
     public void Keys_RotatedWhileAllNodesFetch_RefuseNoToken() => Run(async () =>

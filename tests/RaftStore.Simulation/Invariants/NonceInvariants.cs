@@ -13,10 +13,10 @@ internal sealed class NonceInvariants
 
     /// <summary>Reads every intact message on a disk, also those behind the end of the log.</summary>
     /// <returns>The number of messages that were not seen before.</returns>
-    public int Scan(SimulatedDisk disk)
+    public int Scan(SimulatedDisk disk, string directory = SimulatedMachine.DataPath)
     {
         int known = _tags.Count;
-        foreach ((string path, byte[] content) in disk.ReadAll(SimulatedMachine.DataPath))
+        foreach ((string path, byte[] content) in disk.ReadAll(directory))
         {
             if (path.EndsWith(".wal"))
             {

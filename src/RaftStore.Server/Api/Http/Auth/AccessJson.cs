@@ -15,7 +15,7 @@ internal static class AccessJson
     /// <summary>Leaves out tokens, people and the role root, which a file cannot change.</summary>
     public static AccessFile ToFile(AuthView rules) => new(
         [.. rules.Roles.Where(role => role.Name != AuthRole.Root).Select(AuthJson.ToRoleInfo)],
-        [.. rules.Accounts.Where(account => account.IsUser).Select(AuthJson.ToUserInfo)],
+        [.. rules.Accounts.Where(account => account.IsUser).Select(user => new UserInfo(user.Name, user.Roles, HasPassword: user.Secret.Length > 0))],
         [.. rules.Issuers.Select(ToSettings)]);
 
     public static IssuerInfo ToIssuerInfo(AuthIssuer issuer) => new(ToSettings(issuer), [.. issuer.Keys.Select(JwkSet.IdOf)]);

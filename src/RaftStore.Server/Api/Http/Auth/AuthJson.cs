@@ -66,7 +66,7 @@ internal static class AuthJson
         return admin.All(AdminByName.ContainsKey) ? null : JsonBody.Invalid($"'admin' must be a list of these: {string.Join(", ", AdminByName.Keys)}.");
     }
 
-    public static UserInfo ToUserInfo(AuthAccount user) => new(user.Name, user.Roles, HasPassword: user is { IsUser: true, Secret.Length: > 0 }, user.Issuer);
+    public static UserInfo ToUserInfo(AuthAccount user) => new(user.Name, user.Roles, user.HasPassword, user.Issuer);
 
     public static TokenInfo ToTokenInfo(AuthAccount token) => new(token.Name, token.Roles, ToTime(token.ExpiresMs));
 
