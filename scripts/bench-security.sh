@@ -35,6 +35,10 @@ start() {
       --peer-tls-cert "$work/n$i-peer.crt" --peer-tls-key "$work/n$i-peer.key" --peer-tls-ca "$work/ca.crt" "$@" >"$work/n$i.log" 2>&1 &
     pids+=($!)
   done
+  for ((i = 0; i < 100; i++)); do
+    ! "$kvctl" list --count 2>/dev/null || break
+    sleep 0.2
+  done
   "$kvctl" user add admin --role root
   "$kvctl" issuer add local --issuer local --audience raftstore --jwks-file "$work/jwks"
   "$kvctl" issuer map local --claim /sub=bench --user admin
