@@ -86,7 +86,7 @@ internal static class EtcdMarshaller<T>
     where T : class, new()
 {
     /// <summary>The gRPC marshaller for this message type.</summary>
-    public static readonly Marshaller<T> Instance = new(Write, Read);
+    public static readonly Marshaller<T> Instance = new(Write, context => Decode(context.PayloadAsReadOnlySequence()));
 
     /// <summary>The buffer for a watch response without its events. A change may go to thousands of streams, and each would otherwise allocate one.</summary>
     [ThreadStatic]
@@ -97,8 +97,25 @@ internal static class EtcdMarshaller<T>
     public static byte[] Encode(T message, ArrayBufferWriter<byte> scratch)
     {
         scratch.ResetWrittenCount();
-        EtcdModel.Instance.Serialize(scratch, message);
+        Write(message, scratch);
         return scratch.WrittenSpan.ToArray();
+    }
+
+    /// <summary>Appends a message to a buffer.</summary>
+    public static void Write(T message, IBufferWriter<byte> target) => EtcdModel.Instance.Serialize(target, message);
+
+    /// <summary>Decodes a message. The result does not refer to the bytes.</summary>
+    /// <exception cref="RpcException">The bytes are not valid protobuf.</exception>
+    public static T Decode(in ReadOnlySequence<byte> bytes)
+    {
+        try
+        {
+            return bytes.IsEmpty ? new T() : EtcdModel.Instance.Deserialize<T>(bytes);
+        }
+        catch (Exception malformed) when (EtcdModel.IsMalformed(malformed))
+        {
+            throw new RpcException(new Status(StatusCode.Internal, "the message is not valid protobuf"));
+        }
     }
 
     private static void Write(T message, Grpc.Core.SerializationContext context)
@@ -167,17 +184,5 @@ internal static class EtcdMarshaller<T>
         }
 
         target.Advance(filled);
-    }
-
-    private static T Read(DeserializationContext context)
-    {
-        try
-        {
-            return context.PayloadLength == 0 ? new T() : EtcdModel.Instance.Deserialize<T>(context.PayloadAsReadOnlySequence());
-        }
-        catch (Exception malformed) when (EtcdModel.IsMalformed(malformed))
-        {
-            throw new RpcException(new Status(StatusCode.Internal, "the message is not valid protobuf"));
-        }
     }
 }

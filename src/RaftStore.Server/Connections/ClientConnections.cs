@@ -129,8 +129,16 @@ internal sealed class ClientConnections
     private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         connection.Features.GetRequiredFeature<PendingConnection>().Dispose();
-        Http2FrameCountingReader.Attach(connection, MaxStreams, _pacer, _log);
-        return next(connection);
+        if (!Http2Detection.IsHttp2(connection))
+        {
+            return next(connection);
+        }
+
+        return CoalescingWriter.ServeAsync(connection, coalescing =>
+        {
+            Http2FrameCountingReader.Attach(coalescing, MaxStreams, _pacer, _log);
+            return next(coalescing);
+        });
     }
 
     private sealed class MetricsFeature;

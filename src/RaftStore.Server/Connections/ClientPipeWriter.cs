@@ -1,5 +1,4 @@
 using System.Net;
-using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Limits;
 using RaftStore.Node.Threads;
@@ -108,20 +107,6 @@ internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId cl
         }
 
         long unencryptedBytes = Math.Max(0, _expectedBytes - SentBytes);
-        return WaitAsync(sending, BufferBytes + unsent + unencryptedBytes);
-    }
-
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending, long heldBytes)
-    {
-        Memory.AddBuffer(heldBytes);
-        try
-        {
-            return await sending;
-        }
-        finally
-        {
-            Memory.AddBuffer(-heldBytes);
-        }
+        return Memory.HoldUntilFlushedAsync(sending, BufferBytes + unsent + unencryptedBytes);
     }
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
@@ -19,6 +20,7 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
     private long _workBytes;
     private long _bufferBytes;
     private long _reservedBytes;
+    private int _unsentResponses;
     private bool _isClosed;
 
     /// <inheritdoc/>
@@ -29,6 +31,9 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
 
     /// <inheritdoc/>
     public bool WaitsForClient => Volatile.Read(ref _bufferBytes) > 0;
+
+    /// <summary>The responses whose handlers have returned, and that Kestrel has not written yet.</summary>
+    public int UnsentResponses => Volatile.Read(ref _unsentResponses);
 
     private long UnreservedBytes => _workBytes + _bufferBytes - Volatile.Read(ref _reservedBytes) - FreeBytes;
 
@@ -74,6 +79,24 @@ internal sealed class ConnectionMemory(MemoryLimiter limiter, IEvictable transfe
             Settle();
         }
     }
+
+    /// <summary>Charges bytes that wait for the client until a flush completes.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<FlushResult> HoldUntilFlushedAsync(ValueTask<FlushResult> flushing, long bytes)
+    {
+        AddBuffer(bytes);
+        try
+        {
+            return await flushing;
+        }
+        finally
+        {
+            AddBuffer(-bytes);
+        }
+    }
+
+    /// <summary>Changes <see cref="UnsentResponses"/>.</summary>
+    public void AddUnsentResponses(int count) => Interlocked.Add(ref _unsentResponses, count);
 
     /// <summary>Records a change of what the connection's requests have reserved, which must not be charged twice. Takes no lock.</summary>
     public void AddReserved(long bytes) => Interlocked.Add(ref _reservedBytes, bytes);

@@ -34,23 +34,20 @@ internal sealed class Http2FrameCountingReader(
     /// <inheritdoc/>
     public PipeWriter Output => transport.Output;
 
-    /// <summary>Inserts a frame-counting reader in front of Kestrel if the connection uses HTTP/2.</summary>
+    /// <summary>Inserts a frame-counting reader between an HTTP/2 connection and Kestrel.</summary>
     /// <param name="maxStreams">How many streams the connection may have open.</param>
     public static void Attach(ConnectionContext connection, int maxStreams, NewStreamPacer pacer, ILogger log)
     {
-        if (Http2Detection.IsHttp2(connection))
-        {
-            ClientPipeWriter output = connection.Features.GetRequiredFeature<ClientPipeWriter>();
-            RetainedStreams retained = new(output.Memory);
-            Http2FrameRateLimiter budget = new(maxStreams, retained);
-            connection.Transport = new Http2FrameCountingReader(connection, connection.Transport, output, budget, retained, pacer, log);
-            MeteredMemoryPool.Attach(connection);
-            connection.Features.Set(budget);
-            connection.Features.Set(retained);
-            connection.Features.GetRequiredFeature<IConnectionHeartbeatFeature>()
-                .OnHeartbeat(static state => ((RetainedStreams)state).Expire(Environment.TickCount64), retained);
-            connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
-        }
+        ClientPipeWriter output = connection.Features.GetRequiredFeature<ClientPipeWriter>();
+        RetainedStreams retained = new(output.Memory);
+        Http2FrameRateLimiter budget = new(maxStreams, retained);
+        connection.Transport = new Http2FrameCountingReader(connection, connection.Transport, output, budget, retained, pacer, log);
+        MeteredMemoryPool.Attach(connection);
+        connection.Features.Set(budget);
+        connection.Features.Set(retained);
+        connection.Features.GetRequiredFeature<IConnectionHeartbeatFeature>()
+            .OnHeartbeat(static state => ((RetainedStreams)state).Expire(Environment.TickCount64), retained);
+        connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
     }
 
     /// <inheritdoc/>

@@ -36,6 +36,8 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
         if (LastBlockOf(response) is { } last)
         {
             last.ChargedBytes += streamBytes;
+            last.EndsResponse = true;
+            memory.AddUnsentResponses(1);
             memory.AddBuffer(streamBytes, endedWorkBytes: streamBytes);
         }
         else
@@ -67,7 +69,7 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
         }
         catch (InvalidOperationException)
         {
-            // At a call's deadline, the gRPC library completes the response itself, and resets the stream.
+            // At a stream's deadline, the gRPC library completes the response itself, and resets the stream.
             return null;
         }
     }
@@ -77,6 +79,8 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
         private readonly Memory<byte> _bytes = owner.Memory;
 
         public long ChargedBytes { get; set; } = owner.Memory.Length;
+
+        public bool EndsResponse { get; set; }
 
         public override Span<byte> GetSpan() => _bytes.Span;
 
@@ -93,6 +97,10 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
         {
             owner.Dispose();
             memory.AddBuffer(-ChargedBytes);
+            if (EndsResponse)
+            {
+                memory.AddUnsentResponses(-1);
+            }
         }
     }
 }

@@ -21,17 +21,25 @@ internal static class ApiSetup
     {
         // Create the meter through the factory, so that several servers in one process have separate metrics.
         services.AddMetrics().AddSingleton(provider => provider.GetRequiredService<IMeterFactory>().Create(RequestTelemetry.SourceName, ServerVersion.Text))
-            .AddSingleton<PrometheusExporter>().AddSingleton<RequestTelemetry>()
-            .AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeTelemetry>();
-        services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>();
-        services.AddSingleton<MemberProxy>().AddSingleton<InternalErrorReporter>();
+            .AddSingleton<PrometheusExporter>().AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeTelemetry>();
+        services.AddSingleton<MemberProxy>();
         OpenApiEndpoint.AddServices(services);
+        services.AddStoreApi();
+    }
+
+    /// <summary>Registers those that the simulator uses too.</summary>
+    public static void AddStoreApi(this IServiceCollection services)
+    {
+        services.AddSingleton<RequestScope>().AddSingleton<RequestValidator>().AddSingleton<NodeStateGuard>().AddSingleton<AccessControl>();
+        services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>();
+        services.AddSingleton<RequestTelemetry>().AddSingleton<InternalErrorReporter>();
         EtcdEndpoints.AddServices(services);
     }
 
     /// <summary>Adds the middleware, and maps the endpoints.</summary>
     public static void UseApi(this WebApplication app)
     {
+        app.UseMiddleware<UnaryGrpcMiddleware>();
         app.UseRouting();
         app.UseApiMiddleware();
 
@@ -47,14 +55,15 @@ internal static class ApiSetup
         }
     }
 
-    /// <summary>Adds the middleware in pipeline order.</summary>
+    /// <summary>Adds the middleware that follows routing, in pipeline order.</summary>
     public static void UseApiMiddleware(this IApplicationBuilder app)
     {
         app.UseMiddleware<ExactRoutingMiddleware>();
-        app.UseMiddleware<RequestScopeMiddleware>();
-        app.UseMiddleware<RequestValidationMiddleware>();
-        app.UseMiddleware<NodeStateMiddleware>();
-        app.UseMiddleware<AccessControlMiddleware>();
+        app.Use(next =>
+        {
+            RequestScope scope = app.ApplicationServices.GetRequiredService<RequestScope>();
+            return context => scope.RunAsync(context, ApiRequest.Of(context), next);
+        });
         app.UseMiddleware<LongRunningLimitMiddleware>();
         app.UseMiddleware<LeaderRedirectMiddleware>();
         app.UseMiddleware<WriteGuardMiddleware>();

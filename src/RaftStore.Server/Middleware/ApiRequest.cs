@@ -36,7 +36,7 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// <summary>The request's entry in the audit log; null if it has none.</summary>
     public AuditEntry? Audit { get; set; }
 
-    /// <summary>The error that middleware or the handler returned. <see cref="RequestScopeMiddleware"/> writes it.</summary>
+    /// <summary>The error that middleware or the handler returned. <see cref="RequestScope"/> writes it.</summary>
     public Problem? Problem { get; set; }
 
     /// <summary>The context for calls to the services.</summary>
@@ -46,7 +46,7 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// budget that all clients share.</summary>
     public bool IsPublic => Permission == RequiredPermission.None || Caller.Refusal is not null;
 
-    /// <summary>Gets the context's <see cref="ApiRequest"/>, which exists only after <see cref="ExactRoutingMiddleware"/> has run.</summary>
+    /// <summary>Gets the context's <see cref="ApiRequest"/>, which exists once the request has been routed.</summary>
     public static ApiRequest Of(HttpContext context) => context.Features.GetRequiredFeature<ApiRequest>();
 
     /// <summary>Sets the caller, and what later checks need.</summary>

@@ -18,7 +18,7 @@ internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeServi
     {
         ApiRequest request = ApiRequest.Of(context);
         ConnectionMemory? connection = context.Features.Get<ConnectionMemory>();
-        long bytes = StreamMemory.BytesOf(context);
+        long bytes = StreamMemory.BytesOf(context, request.Target);
         long movedBytes = 0;
         try
         {

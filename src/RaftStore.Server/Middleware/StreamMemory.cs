@@ -30,9 +30,10 @@ internal readonly struct StreamMemory : IDisposable
     private readonly HttpContext _context;
     private readonly ConnectionMemory? _memory;
     private readonly RetainedStreams? _retained;
+    private readonly int _id;
     private readonly long _bytes;
 
-    public StreamMemory(HttpContext context)
+    public StreamMemory(HttpContext context, ApiRequest request)
     {
         _context = context;
         _memory = HttpProtocol.IsHttp2(context.Request.Protocol) ? context.Features.Get<ConnectionMemory>() : null;
@@ -42,8 +43,9 @@ internal readonly struct StreamMemory : IDisposable
         }
 
         _retained = context.Features.GetRequiredFeature<RetainedStreams>();
-        _retained.BeginHandler(IdOf(context));
-        _bytes = BytesOf(context);
+        _id = context.Features.GetRequiredFeature<IHttp2StreamIdFeature>().StreamId;
+        _retained.BeginHandler(_id);
+        _bytes = BytesOf(context, request.Target);
         if (!_memory.TryAddWork(_bytes))
         {
             // The refusal must leave, too.
@@ -56,9 +58,8 @@ internal readonly struct StreamMemory : IDisposable
     public bool MustRefuse { get; }
 
     /// <summary>The memory of a request's stream, with its headers.</summary>
-    public static long BytesOf(HttpContext context)
+    public static long BytesOf(HttpContext context, RequestTarget target)
     {
-        RequestTarget target = ApiRequest.Of(context).Target;
         long characters = target.Path.Length + target.Query.Length;
         int fields = 0;
         foreach ((string name, StringValues values) in context.Request.Headers)
@@ -86,9 +87,7 @@ internal readonly struct StreamMemory : IDisposable
         if (_memory is not null)
         {
             MeteredMemoryPool.ReleaseWhenSent(_context.Response.BodyWriter, _memory, _bytes);
-            _retained?.EndHandler(IdOf(_context), _bytes - HandlerBytes, Environment.TickCount64);
+            _retained?.EndHandler(_id, _bytes - HandlerBytes, Environment.TickCount64);
         }
     }
-
-    private static int IdOf(HttpContext context) => context.Features.GetRequiredFeature<IHttp2StreamIdFeature>().StreamId;
 }

@@ -4,7 +4,7 @@ using RaftStore.Contracts;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Parses the idempotency and fencing headers of a write into <see cref="ApiRequest.Guard"/>.</summary>
-internal sealed class WriteGuardMiddleware(RequestDelegate next) : GuardMiddleware(next)
+internal sealed class WriteGuardMiddleware(RequestDelegate next)
 {
     /// <summary>The header with the idempotency key.</summary>
     public const string KeyHeader = "Idempotency-Key";
@@ -23,8 +23,13 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next) : GuardMiddlewa
     /// <summary>True if a request has an idempotency key, and therefore may be a retry.</summary>
     public static bool IsIdempotent(HttpRequest request) => request.Headers.ContainsKey(KeyHeader);
 
-    /// <inheritdoc/>
-    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request) => new(Parse(context.Request, request));
+    /// <summary>Passes the request on, unless one of those headers is wrong.</summary>
+    public Task InvokeAsync(HttpContext context)
+    {
+        ApiRequest request = ApiRequest.Of(context);
+        request.Problem = Parse(context.Request, request);
+        return request.Problem is null ? next(context) : Task.CompletedTask;
+    }
 
     private static Problem? Parse(HttpRequest http, ApiRequest request)
     {

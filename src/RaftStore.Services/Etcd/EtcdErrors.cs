@@ -85,6 +85,17 @@ internal static class EtcdErrors
     public static RpcException Of(AccessDeniedException denied) =>
         Of(denied.IsAuthenticated ? Authorizer.Refuse(isAuthenticated: true) : Authorizer.LoginEnded());
 
+    public static RpcException DeadlineExceeded() => new(new Grpc.Core.Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
+
+    /// <summary>The error for an exception with which a handler refuses a call; null for any other exception.</summary>
+    public static RpcException? OfExpected(Exception exception) => exception switch
+    {
+        RpcException error => error,
+        AccessDeniedException denied => Of(denied),
+        Kv.RevisionCompactedException => Compacted(),
+        _ => null,
+    };
+
     /// <summary>Converts an error from the services into etcd's error.</summary>
     public static RpcException Of(Problem problem)
     {

@@ -213,6 +213,32 @@ public sealed class ClientPipeWriterTests
         Assert.Equal([.. response, .. response], wire.ToArray());
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Responses_Coalesced_ArriveInOrderBeforeTheConnectionEnds(int unsentResponses)
+    {
+        CountingStream wire = new();
+        DefaultConnectionContext connection = new() { Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)) };
+        ClientPipeWriter.Attach(connection, _unread, Client.NoLimits, new ActiveClientCounter(), NullLogger.Instance);
+        connection.Features.Get<ClientPipeWriter>()!.Memory.AddUnsentResponses(unsentResponses);
+        byte[] responses = new byte[1 << 20];
+        new Random(1).NextBytes(responses);
+
+        await CoalescingWriter.ServeAsync(connection, async coalescing =>
+        {
+            long writtenBytes = 0;
+            foreach (byte[] response in responses.Chunk(777))
+            {
+                await coalescing.Transport.Output.WriteAsync(response);
+                writtenBytes += response.Length;
+                Assert.True(unsentResponses > 1 || wire.Length == writtenBytes, "a lone response has waited");
+            }
+        });
+
+        Assert.Equal(responses, wire.ToArray());
+    }
+
     /// <summary>Counts calls. With a <paramref name="next"/> writer, it passes on and flushes each write, as TLS does with a record.</summary>
     private sealed class CountingStream(PipeWriter? next = null) : MemoryStream
     {

@@ -54,12 +54,10 @@ internal sealed class SimulatedServers(SimulatedWorld world)
             .AddSingleton<AccessService>().AddSingleton<SignOnService>()
             .AddSingleton<NodeService>().AddSingleton<HealthService>()
             .AddSingleton<MemberService>().AddSingleton<BackupService>().AddSingleton<KeyTreeService>()
-            .AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>()
-            .AddSingleton<InternalErrorReporter>().AddSingleton<RequestTelemetry>()
             .AddSingleton(_ => new Meter(RequestTelemetry.SourceName)).AddSingleton<ILoggerFactory>(new TraceLogger(world, host.Machine.Name))
             .AddSingleton<EndpointDataSource>(_ => new DefaultEndpointDataSource(sources.SelectMany(source => source.Endpoints)))
             .AddLogging();
-        EtcdEndpoints.AddServices(services);
+        services.AddStoreApi();
         return services.BuildServiceProvider();
     }
 
@@ -73,6 +71,7 @@ internal sealed class SimulatedServers(SimulatedWorld world)
         MapCluster(routes, host, services.GetRequiredService<CommonHeaders>());
 
         IApplicationBuilder app = routes.CreateApplicationBuilder();
+        app.UseMiddleware<UnaryGrpcMiddleware>();
         app.UseApiMiddleware();
         app.Run(context =>
         {

@@ -1,4 +1,5 @@
 using System.IO.Compression;
+using Grpc.Core;
 using Grpc.Net.Compression;
 
 namespace RaftStore.Server.Api.Etcd;
@@ -24,19 +25,46 @@ internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) 
     {
         MemoryStream compressed = new();
         stream.CopyTo(compressed);
+        return new MemoryStream(Decompress(compressed.ToArray(), memory.CurrentBody));
+    }
 
+    /// <summary>Decompresses a message of the given request.</summary>
+    /// <exception cref="RpcException">The message is damaged or too large, or does not fit into the memory budget now.</exception>
+    public byte[] Decompress(byte[] compressed, MessageMemoryLimiter.MeteredRequestBody body)
+    {
         // Measure the message first, so that a refused request allocates no memory for its decompressed bytes.
-        using GZipStream measured = Open();
+        byte[] message = new byte[Measure(compressed, body)];
+        using GZipStream gzip = Open(compressed);
+        gzip.ReadExactly(message);
+        return message;
+    }
+
+    private static GZipStream Open(byte[] compressed) => new(new MemoryStream(compressed), CompressionMode.Decompress);
+
+    private long Measure(byte[] compressed, MessageMemoryLimiter.MeteredRequestBody body)
+    {
+        using GZipStream gzip = Open(compressed);
         Span<byte> buffer = stackalloc byte[16 << 10];
         long maxBytes = Math.Max(RequestBytes, store.MaxValueBytes) + OverheadBytes;
-        for (long length = 0, count; (count = measured.Read(buffer)) > 0;)
+        long length = 0;
+        try
         {
-            length += count;
-            memory.HoldRequest(length <= maxBytes ? length : throw EtcdErrors.Invalid("request is too large"));
+            while (gzip.Read(buffer) is > 0 and int count)
+            {
+                length += count;
+                if (length > maxBytes)
+                {
+                    throw EtcdErrors.Invalid("request is too large");
+                }
+
+                body.Hold(length);
+            }
+        }
+        catch (InvalidDataException)
+        {
+            throw new RpcException(new Status(StatusCode.Internal, "the message is not valid gzip"));
         }
 
-        return Open();
-
-        GZipStream Open() => new(new MemoryStream(compressed.GetBuffer(), 0, (int)compressed.Length), CompressionMode.Decompress);
+        return length;
     }
 }

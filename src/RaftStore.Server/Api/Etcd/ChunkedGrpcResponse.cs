@@ -5,13 +5,13 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Sends one gRPC message in chunks, as fast as the client reads. The gRPC library would buffer the whole message outside the memory budget.</summary>
+/// <summary>Sends one gRPC message in chunks, as fast as the client reads, so that the whole message is never in memory.</summary>
 /// <remarks>Protobuf allows fields in any order. The serializer's output is sent first, followed by the message's
 /// <see cref="DeferredKeyValueList"/>.</remarks>
 internal sealed class ChunkedGrpcResponse
 {
     /// <summary>The size of gRPC's message prefix: a compression flag and the message's length.</summary>
-    private const int PrefixBytes = 5;
+    public const int PrefixBytes = 5;
 
     private readonly ArrayBufferWriter<byte> _scratch = new();
 

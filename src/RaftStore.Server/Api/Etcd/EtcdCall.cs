@@ -1,3 +1,4 @@
+using Grpc.Core;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Fairness;
 
@@ -17,6 +18,29 @@ internal readonly record struct EtcdCall(ServiceCallContext Service, Cancellatio
 
     /// <summary>For a stream, the connection that is charged for its unread messages; otherwise null.</summary>
     public object? MemoryOwner { get; init; }
+
+    /// <summary>A gRPC call, which ignores the idempotency and fence headers of the HTTP API.</summary>
+    public static EtcdCall OfGrpc(HttpContext context, ApiRequest request, CancellationToken cancelled) =>
+        new(request.Call with { Guard = null }, cancelled) { Http = context };
+
+    /// <summary>Reads the header <c>grpc-timeout</c>. No timeout, 0, and more than 24 days all give <see cref="Timeout.Infinite"/>.</summary>
+    /// <exception cref="RpcException">The header is malformed.</exception>
+    public static int TimeoutMsOf(HttpRequest request)
+    {
+        string header = request.Headers.GrpcTimeout.ToString();
+        if (header.Length == 0)
+        {
+            return Timeout.Infinite;
+        }
+
+        double unitMs = header[^1] switch { 'H' => 3_600_000, 'M' => 60_000, 'S' => 1000, 'm' => 1, 'u' => 1e-3, 'n' => 1e-6, _ => 0 };
+        if (unitMs == 0 || !ulong.TryParse(header.AsSpan(..^1), CultureInfo.InvariantCulture, out ulong count))
+        {
+            throw new RpcException(new Status(StatusCode.InvalidArgument, "invalid grpc-timeout: give a number and a unit, such as 5S"));
+        }
+
+        return Math.Ceiling(count * unitMs) is > 0 and <= int.MaxValue and double timeoutMs ? (int)timeoutMs : Timeout.Infinite;
+    }
 
     /// <summary>Waits until a long read may go on.</summary>
     /// <exception cref="OperationCanceledException">The client has left, or the call's deadline has passed.</exception>

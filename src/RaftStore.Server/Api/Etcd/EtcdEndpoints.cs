@@ -11,21 +11,20 @@ internal sealed class EtcdEndpoints(
     EtcdMethodMapper etcd, EtcdKvService keys, EtcdTxnService transactions, EtcdWatchService watches, EtcdLockService locks, EtcdElectionService elections,
     EtcdLeaseService leases, EtcdClusterService members, EtcdMaintenanceService maintenance, EtcdSnapshotService snapshots, EtcdAuthService auth)
 {
-    /// <summary>The extra bytes that a gRPC message needs for the key and other fields, in addition to the value.</summary>
-    private const int MessageOverheadBytes = 2 * HardLimits.MaxKeyBytes;
+    /// <summary>The longest gRPC message that a node reads: the longest value, and room for its key and other fields.</summary>
+    public const int MaxMessageBytes = HardLimits.MaxValueBytes + (2 * HardLimits.MaxKeyBytes);
 
     /// <summary>Registers gRPC and the classes that implement etcd's services.</summary>
     public static void AddServices(IServiceCollection services)
     {
         services.AddGrpc(grpc =>
         {
-            grpc.MaxReceiveMessageSize = HardLimits.MaxValueBytes + MessageOverheadBytes;
+            grpc.MaxReceiveMessageSize = MaxMessageBytes;
             grpc.IgnoreUnknownServices = true;
         });
-        services.AddOptions<GrpcServiceOptions>()
-            .PostConfigure<KvService, MessageMemoryLimiter>((grpc, store, memory) => grpc.CompressionProviders = [new BoundedGzip(store, memory)]);
+        services.AddOptions<GrpcServiceOptions>().PostConfigure<BoundedGzip>((grpc, gzip) => grpc.CompressionProviders = [gzip]);
         services.AddSingleton<IErrorFormat, EtcdErrorFormat>().AddSingleton<EtcdInterceptor>().AddSingleton<JsonGateway>().AddSingleton<EtcdMethodMapper>()
-            .AddSingleton<MessageMemoryLimiter>()
+            .AddSingleton<MessageMemoryLimiter>().AddSingleton<BoundedGzip>().AddSingleton<UnaryGrpcHandler>()
             .AddSingleton<IServiceMethodProvider<EtcdMethodMapper>>(provider => provider.GetRequiredService<EtcdMethodMapper>());
         services.AddSingleton<EtcdKvService>().AddSingleton<EtcdTxnService>().AddSingleton<EtcdWatchService>().AddSingleton<EtcdLeaseService>()
             .AddSingleton<EtcdLockService>().AddSingleton<EtcdElectionService>().AddSingleton<EtcdClusterService>()

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.WebUtilities;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Audit;
@@ -8,7 +9,9 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>Writes errors as etcd's clients expect them: as a gRPC status, or as the JSON gateway's error object.</summary>
 internal sealed class EtcdErrorFormat : IErrorFormat
 {
-    private const string GrpcMediaType = "application/grpc";
+    /// <summary>The content type of gRPC.</summary>
+    public const string GrpcMediaType = "application/grpc";
+
     private const string JsonPath = "/v3";
 
     /// <summary>The key in <see cref="HttpContext.Items"/> for the error that the JSON gateway wrote.</summary>
@@ -19,12 +22,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
     {
         if (context.Request.ContentType?.StartsWith(GrpcMediaType, StringComparison.OrdinalIgnoreCase) == true)
         {
-            RpcException error = EtcdErrors.Of(problem);
-            (Status status, HttpResponse response) = (error.Status, context.Response);
-            CopyTrailers(error, response);
-            response.ContentType = GrpcMediaType;
-            response.Headers.GrpcStatus = ((int)status.StatusCode).ToString(CultureInfo.InvariantCulture);
-            response.Headers.GrpcMessage = Uri.EscapeDataString(status.Detail);
+            WriteGrpc(context, EtcdErrors.Of(problem));
             return true;
         }
 
@@ -50,6 +48,24 @@ internal sealed class EtcdErrorFormat : IErrorFormat
             ? OutcomeOf(new Status(code, Uri.UnescapeDataString(fields.GrpcMessage.ToString()))) : null;
     }
 
+    /// <summary>Ends a gRPC response with an error: in its trailers if it has begun, and otherwise in its headers.</summary>
+    public static void WriteGrpc(HttpContext context, RpcException error)
+    {
+        IHeaderDictionary fields = context.Response.Headers;
+        if (context.Response.HasStarted)
+        {
+            fields = context.Features.GetRequiredFeature<IHttpResponseTrailersFeature>().Trailers;
+        }
+        else
+        {
+            fields.ContentType = GrpcMediaType;
+        }
+
+        CopyTrailers(error, fields);
+        fields.GrpcStatus = ((int)error.StatusCode).ToString(CultureInfo.InvariantCulture);
+        fields.GrpcMessage = PercentEncode(error.Status.Detail);
+    }
+
     /// <summary>Writes an error of the JSON API. The error's trailers become headers, and the gRPC retry delay is also sent as <c>Retry-After</c>.</summary>
     /// <param name="response">The response to write to.</param>
     /// <param name="error">The error.</param>
@@ -58,7 +74,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
     {
         if (!response.HasStarted && error.Trailers.GetValue(EtcdErrors.PushbackKey) is { } pushbackMs)
         {
-            CopyTrailers(error, response);
+            CopyTrailers(error, response.Headers);
             response.Headers.RetryAfter = (int.Parse(pushbackMs, CultureInfo.InvariantCulture) / 1000).ToString(CultureInfo.InvariantCulture);
         }
 
@@ -94,11 +110,31 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         json.WriteEndObject();
     });
 
-    private static void CopyTrailers(RpcException error, HttpResponse response)
+    /// <summary>Encodes only the bytes that gRPC requires, as etcd does. Clients recognize errors by their text, and JavaScript's <c>decodeURI</c> leaves an
+    /// encoded colon as it is.</summary>
+    private static string PercentEncode(string message)
+    {
+        StringBuilder encoded = new(message.Length);
+        foreach (byte code in Encoding.UTF8.GetBytes(message))
+        {
+            if ((char)code is >= ' ' and <= '~' and not '%')
+            {
+                encoded.Append((char)code);
+            }
+            else
+            {
+                encoded.Append(CultureInfo.InvariantCulture, $"%{code:X2}");
+            }
+        }
+
+        return encoded.ToString();
+    }
+
+    private static void CopyTrailers(RpcException error, IHeaderDictionary fields)
     {
         foreach (Metadata.Entry trailer in error.Trailers)
         {
-            response.Headers[trailer.Key] = trailer.Value;
+            fields[trailer.Key] = trailer.Value;
         }
     }
 

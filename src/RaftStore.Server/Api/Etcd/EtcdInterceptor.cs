@@ -1,6 +1,7 @@
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
@@ -17,12 +18,21 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
     /// <summary>A stream ends after this many election timeouts without a leader.</summary>
     private const int MaxTimeouts = 3;
 
+    /// <summary>Tells the connection that a gRPC call was admitted, unless anybody may make that call.</summary>
+    public static void NoteGrpcCall(HttpContext context, ApiRequest request)
+    {
+        if (request.Permission != RequiredPermission.None)
+        {
+            context.Features.Get<Http2FrameRateLimiter>()?.NoteGrpcCall();
+        }
+    }
+
     /// <summary>Checks a call when it begins. As in etcd, a learner serves only status calls and serializable reads. Read replicas, and learners that will be
     /// promoted automatically, are exempt from the restrictions on learners.</summary>
-    public void Check(HttpContext context, object request)
+    public void Check(HttpContext context, ApiRequest request, object message)
     {
-        EtcdErrors.ThrowIfAny(ApiRequest.Of(context).Recheck());
-        if (request is not (EmptyRequest or RangeRequest { Serializable: true }) && node.Members is { } members && members.IsLearner(node.Id)
+        EtcdErrors.ThrowIfAny(request.Recheck());
+        if (message is not (EmptyRequest or RangeRequest { Serializable: true }) && node.Members is { } members && members.IsLearner(node.Id)
             && members.Find(node.Id) is { AutoPromote: false, IsReadReplica: false })
         {
             throw EtcdErrors.IsLearner();
@@ -31,7 +41,7 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
         CheckLeader(context);
     }
 
-    /// <summary>Runs a stream.</summary>
+    /// <summary>Runs a stream. A gRPC stream whose client has left may end without an exception.</summary>
     /// <param name="call">The call.</param>
     /// <param name="handler">Serves the stream until the call is cancelled.</param>
     public async Task RunStreamAsync(HttpContext context, EtcdCall call, Func<EtcdCall, Task> handler)
@@ -76,6 +86,11 @@ internal sealed class EtcdInterceptor(NodeService node, Authorizer permissions, 
         if (stopping.IsCancellationRequested)
         {
             throw EtcdErrors.Stopped();
+        }
+
+        if (ApiRequest.Of(context).Policy.IsGrpc && context.RequestAborted.IsCancellationRequested)
+        {
+            return;
         }
 
         call.Cancelled.ThrowIfCancellationRequested();

@@ -1,7 +1,5 @@
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
-using RaftStore.Kv;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
@@ -10,13 +8,10 @@ namespace RaftStore.Server.Api.Etcd;
 /// policy.</summary>
 internal sealed class EtcdMethodMapper(
     EtcdInterceptor interceptor, JsonGateway gateway, MessageMemoryLimiter memory, IErrorFormat errors, InternalErrorReporter internalErrors,
-    Authenticator authenticator)
+    Authenticator authenticator, UnaryGrpcHandler unary)
     : IServiceMethodProvider<EtcdMethodMapper>
 {
     private static readonly string[] GatewayPrefixes = ["/v3", "/v3beta"];
-
-    /// <summary>Skips the flush, so that a short response is sent together with the trailers.</summary>
-    private static readonly WriteOptions WithoutFlush = new(WriteFlags.BufferHint);
 
     private readonly List<EtcdMethod> _methods = [];
 
@@ -25,15 +20,12 @@ internal sealed class EtcdMethodMapper(
 
     /// <summary>Adds a method with one request and one response.</summary>
     /// <param name="jsonPaths">The method's paths in the JSON gateway, without the version prefix.</param>
-    /// <remarks>A unary method is mapped as a stream of one message. On the wire, a one-message stream is identical to a unary call. Unlike a unary handler, a
-    /// streaming handler can wait until the client has read the response.</remarks>
     public EtcdMethod Unary<TRequest, TResponse>(
         Method<TRequest, TResponse> method, RequiredPermission permission, Func<EtcdCall, TRequest, Task<TResponse>> handler, params string[] jsonPaths)
         where TRequest : class, new()
         where TResponse : class, new() => Add(permission, new EtcdMethod(
             method, jsonPaths, (context, request) => gateway.CallAsync(context, request, handler),
-            (grpc, metadata) => grpc.AddServerStreamingMethod(
-                memory.LimitDecoding(method), metadata, (_, request, responses, context) => CallAsync(handler, request, responses, context))));
+            HandleUnary: context => unary.HandleAsync(context, handler)));
 
     /// <summary>Adds a method with one request and many responses.</summary>
     public EtcdMethod ServerStream<TRequest, TResponse>(Method<TRequest, TResponse> method, RequiredPermission permission,
@@ -68,21 +60,23 @@ internal sealed class EtcdMethodMapper(
             {
                 routes.MapPost(path, method.HandleJson).WithMetricName("etcd").WithBodyLimit(gateway.BodyLimit).WithMetadata(method).Add(method.ApplyTo);
             }
+
+            if (method.HandleUnary is { } handler)
+            {
+                routes.MapPost(method.Method.FullName, handler).WithMetadata(method, GrpcPolicyOf(method)).Add(method.ApplyTo);
+            }
         }
 
         routes.MapGrpcService<EtcdMethodMapper>().Add(endpoint =>
         {
-            endpoint.Metadata.OfType<EtcdMethod>().Single().ApplyTo(endpoint);
+            EtcdMethod method = endpoint.Metadata.OfType<EtcdMethod>().Single();
+            method.ApplyTo(endpoint);
             RequestDelegate grpc = endpoint.RequestDelegate!;
             endpoint.RequestDelegate = context =>
             {
                 ApiRequest request = ApiRequest.Of(context);
-                if (request.Permission != RequiredPermission.None)
-                {
-                    context.Features.Get<Http2FrameRateLimiter>()?.NoteGrpcCall();
-                }
-
-                memory.LimitRequest(context, request.IsPublic);
+                EtcdInterceptor.NoteGrpcCall(context, request);
+                memory.LimitRequest(context, request.IsPublic, isDuplex: method.Method.Type == MethodType.DuplexStreaming);
                 return grpc(context);
             };
         });
@@ -93,14 +87,12 @@ internal sealed class EtcdMethodMapper(
     {
         foreach (EtcdMethod method in _methods)
         {
-            EndpointPolicy policy = new() { MetricName = method.Method.FullName.TrimStart('/'), IsGrpc = true, RunsInline = true };
-            method.AddToGrpc(context, [method, policy, new HttpMethodMetadata([HttpMethods.Post])]);
+            method.AddStream?.Invoke(context, [method, GrpcPolicyOf(method), new HttpMethodMetadata([HttpMethods.Post])]);
         }
     }
 
-    /// <summary>gRPC calls ignore the idempotency and fence headers of the HTTP API.</summary>
-    private static EtcdCall CallOf(HttpContext context, CancellationToken cancelled) =>
-        new(ApiRequest.Of(context).Call with { Guard = null }, cancelled) { Http = context };
+    private static EndpointPolicy GrpcPolicyOf(EtcdMethod method) =>
+        new() { MetricName = method.Method.FullName.TrimStart('/'), IsGrpc = true, RunsInline = true };
 
     private IAsyncStreamReader<T> ExtendingLogin<T>(HttpContext context, IAsyncStreamReader<T> requests) =>
         RequestAuthenticator.CredentialsOf(context, ApiRequest.Of(context)) is { } token
@@ -113,35 +105,16 @@ internal sealed class EtcdMethodMapper(
             .WithPolicy(policy => policy with { IsEtcd = true, ErrorFormat = errors, IsLongRunning = method.Method.Type != MethodType.Unary });
     }
 
-    private async Task CallAsync<TRequest, TResponse>(
-        Func<EtcdCall, TRequest, Task<TResponse>> handler, TRequest request, IServerStreamWriter<TResponse> responses, ServerCallContext context)
-        where TRequest : class
-        where TResponse : class, new()
-    {
-        HttpContext http = context.GetHttpContext();
-        interceptor.Check(http, request);
-        try
-        {
-            TResponse response = await handler(CallOf(http, context.CancellationToken), request);
-            responses.WriteOptions = WithoutFlush;
-            await (await memory.HoldAsync(http, response, isJson: false) ? ChunkedGrpcResponse.SendAsync(http, response) : responses.WriteAsync(response));
-        }
-        catch (AccessDeniedException denied) when (http.Response.HasStarted)
-        {
-            // The stream is reset. A status would make the client log in and repeat a write that was applied.
-            ApiRequest.Of(http).Problem = Authorizer.Refuse(denied.IsAuthenticated);
-        }
-        catch (Exception exception) when (Translate(context, exception) is { } translated)
-        {
-            throw translated;
-        }
-    }
-
     private async Task StreamAsync(ServerCallContext context, Func<EtcdCall, Task> handler)
     {
         try
         {
-            await interceptor.RunStreamAsync(context.GetHttpContext(), CallOf(context.GetHttpContext(), context.CancellationToken), handler);
+            HttpContext http = context.GetHttpContext();
+            await interceptor.RunStreamAsync(http, EtcdCall.OfGrpc(http, ApiRequest.Of(http), context.CancellationToken), handler);
+            if (http.RequestAborted.IsCancellationRequested)
+            {
+                context.Status = Status.DefaultCancelled;
+            }
         }
         catch (Exception exception) when (Translate(context, exception) is { } translated)
         {
@@ -155,12 +128,10 @@ internal sealed class EtcdMethodMapper(
     private Exception? Translate(ServerCallContext context, Exception exception) => exception switch
     {
         RpcException or OperationCanceledException or IOException => null,
-        AccessDeniedException denied => EtcdErrors.Of(denied),
-        RevisionCompactedException => EtcdErrors.Compacted(),
 
         // The library throws this when a handler responds to a call that the client has cancelled.
         InvalidOperationException when context.CancellationToken.IsCancellationRequested => new OperationCanceledException(),
-        _ => EtcdErrors.Of(internalErrors.Report(context.Method, exception)),
+        _ => EtcdErrors.OfExpected(exception) ?? EtcdErrors.Of(internalErrors.Report(context.Method, exception)),
     };
 
     /// <summary>Counts each request on a stream as a use of its token. So a client that only renews a lease stays logged in, as with etcd.</summary>
@@ -188,8 +159,11 @@ internal sealed class EtcdMethodMapper(
 }
 
 /// <summary>A method of etcd's API. Conventions added to the method apply to all its endpoints. Each endpoint has the method as metadata.</summary>
+/// <param name="AddStream">Adds a streaming method to the gRPC library; null for a unary one.</param>
+/// <param name="HandleUnary">Serves a unary method over gRPC; null for a streaming one.</param>
 internal sealed record EtcdMethod(
-    IMethod Method, string[] JsonPaths, ApiHandler HandleJson, Action<ServiceMethodProviderContext<EtcdMethodMapper>, IList<object>> AddToGrpc)
+    IMethod Method, string[] JsonPaths, ApiHandler HandleJson, Action<ServiceMethodProviderContext<EtcdMethodMapper>, IList<object>>? AddStream = null,
+    RequestDelegate? HandleUnary = null)
     : IEndpointConventionBuilder
 {
     private readonly List<Action<EndpointBuilder>> _conventions = [];

@@ -26,7 +26,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
 
         try
         {
-            interceptor.Check(context, requests[0]);
+            interceptor.Check(context, request, requests[0]);
             TResponse message = default!;
             await RunWithTimeoutAsync(context, async end => message = await handler(new EtcdCall(request.Call, end) { Http = context }, requests[0]));
             if (await memory.HoldAsync(context, message, isJson: true))
@@ -83,32 +83,15 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     private static async Task RunWithTimeoutAsync(HttpContext context, Func<CancellationToken, Task> call)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
-        end.CancelAfter(ParseTimeoutMs(context.Request.Headers.GrpcTimeout.ToString()));
+        end.CancelAfter(EtcdCall.TimeoutMsOf(context.Request));
         try
         {
             await call(end.Token);
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested && !context.RequestAborted.IsCancellationRequested)
         {
-            throw new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
+            throw EtcdErrors.DeadlineExceeded();
         }
-    }
-
-    /// <summary>Parses a timeout in the format of "gRPC over HTTP2". No timeout, 0, and more than 24 days all give <see cref="Timeout.Infinite"/>.</summary>
-    private static int ParseTimeoutMs(string header)
-    {
-        if (header.Length == 0)
-        {
-            return Timeout.Infinite;
-        }
-
-        double unitMs = header[^1] switch { 'H' => 3_600_000, 'M' => 60_000, 'S' => 1000, 'm' => 1, 'u' => 1e-3, 'n' => 1e-6, _ => 0 };
-        if (unitMs == 0 || !ulong.TryParse(header.AsSpan(..^1), CultureInfo.InvariantCulture, out ulong count))
-        {
-            throw new RpcException(new Status(StatusCode.InvalidArgument, "invalid grpc-timeout: give a number and a unit, such as 5S"));
-        }
-
-        return Math.Ceiling(count * unitMs) is > 0 and <= int.MaxValue and double timeoutMs ? (int)timeoutMs : Timeout.Infinite;
     }
 
     private static ReadOnlyMemory<byte> Encode<T>(T message)

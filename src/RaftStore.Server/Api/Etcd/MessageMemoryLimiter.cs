@@ -38,8 +38,19 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     private static readonly Problem TooManyParts = new(ProblemType.ValueTooLarge,
         "The request has too many parts for this node's memory budget (--max-memory). Split it.");
 
-    /// <summary>The body of the current gRPC call. The gRPC library passes no context to decompressors and deserializers.</summary>
     private readonly AsyncLocal<MeteredRequestBody> _currentBody = new();
+
+    /// <summary>The body of the current stream, from <see cref="LimitRequest"/>. The gRPC library passes no context to decompressors and
+    /// deserializers.</summary>
+    public MeteredRequestBody CurrentBody => _currentBody.Value!;
+
+    /// <summary>The length in a gRPC message's prefix, which must have arrived.</summary>
+    public static long LengthOfFirstMessage(in ReadOnlySequence<byte> buffer)
+    {
+        Span<byte> length = stackalloc byte[sizeof(uint)];
+        buffer.Slice(1, length.Length).CopyTo(length);
+        return BinaryPrimitives.ReadUInt32BigEndian(length);
+    }
 
     /// <summary>Checks the length of a request that needs no authentication.</summary>
     public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > MaxPublicBytes ? TooLongForPublic : null);
@@ -50,22 +61,26 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// <summary>Counts the bytes of a gRPC request against the memory budget as they arrive.</summary>
     /// <param name="isPublic">True if the request may be unauthenticated. Unauthenticated requests must be short and arrive quickly, so that they
     /// cannot exhaust the memory budget.</param>
-    public void LimitRequest(HttpContext context, bool isPublic = false)
+    public MeteredRequestBody Meter(HttpContext context, bool isPublic)
     {
-        // gRPC enforces its own size limit on each message.
+        // gRPC has its own size limit for each message.
         BodyReader.RemoveKestrelLimit(context);
         CancellationTokenSource? deadline = isPublic ? new(PublicTimeout, time) : null;
-        MeteredRequestBody request = new(budget.Requests, context, context.Request.BodyReader, deadline);
-        context.Features.Set<IRequestBodyPipeFeature>(request);
-        context.Response.RegisterForDispose(request);
-        _currentBody.Value = request;
+        return new MeteredRequestBody(budget.Requests, context, context.Request.BodyReader, deadline);
     }
 
-    /// <summary>Raises the memory that the current gRPC call holds to the given number of bytes. Needs <see cref="LimitRequest"/>.</summary>
-    /// <exception cref="RpcException">The request does not fit into the memory budget now, or is too long for an unauthenticated caller.</exception>
-    public void HoldRequest(long bytes) => _currentBody.Value!.Hold(bytes);
+    /// <summary>Makes the gRPC library read a stream's requests through <see cref="Meter"/>.</summary>
+    /// <param name="isDuplex">True if the client may send any number of messages.</param>
+    public void LimitRequest(HttpContext context, bool isPublic = false, bool isDuplex = false)
+    {
+        MeteredRequestBody body = Meter(context, isPublic);
+        body.EndsWhenAborted = isDuplex;
+        context.Features.Set<IRequestBodyPipeFeature>(body);
+        context.Response.RegisterForDispose(body);
+        _currentBody.Value = body;
+    }
 
-    /// <summary>Wraps a gRPC method so that it rejects, before decoding, any request whose decoded objects would exceed the budget.</summary>
+    /// <summary>Wraps a streaming method, so that the gRPC library calls <see cref="HoldDecoding"/> for each request.</summary>
     public Method<TRequest, TResponse> LimitDecoding<TRequest, TResponse>(Method<TRequest, TResponse> method)
     {
         Marshaller<TRequest> inner = method.RequestMarshaller;
@@ -73,21 +88,28 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
         TRequest Read(DeserializationContext message)
         {
-            long partBytes = typeof(TRequest) == typeof(TxnRequest) ? (long)TxnRequest.CountParts(message.PayloadAsReadOnlySequence()) * PartBytes : 0;
-            long listBytes = HasLists(typeof(TRequest)) ? (long)message.PayloadLength * ListFactor : 0;
-            if (message.PayloadLength + partBytes + listBytes > budget.Requests.MaxPermitBytes)
-            {
-                throw EtcdErrors.Of(TooManyParts);
-            }
-
-            HoldRequest(message.PayloadLength + partBytes);
+            HoldDecoding<TRequest>(message.PayloadAsReadOnlySequence(), CurrentBody);
             return inner.ContextualDeserializer(message);
         }
-
-        static bool HasLists(Type type) => type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
     }
 
-    /// <summary>Rejects a JSON request whose decoded objects would exceed the memory budget, as <see cref="LimitDecoding"/> does for gRPC. Counting opening
+    /// <summary>Holds the memory for the objects of a gRPC message, before it is decoded.</summary>
+    /// <exception cref="RpcException">They do not fit into the memory budget.</exception>
+    public void HoldDecoding<TRequest>(in ReadOnlySequence<byte> message, MeteredRequestBody body)
+    {
+        Type type = typeof(TRequest);
+        bool hasLists = type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
+        long partBytes = type == typeof(TxnRequest) ? (long)TxnRequest.CountParts(message) * PartBytes : 0;
+        long listBytes = hasLists ? message.Length * ListFactor : 0;
+        if (message.Length + partBytes + listBytes > budget.Requests.MaxPermitBytes)
+        {
+            throw EtcdErrors.Of(TooManyParts);
+        }
+
+        body.Hold(message.Length + partBytes);
+    }
+
+    /// <summary>Rejects a JSON request whose decoded objects would exceed the memory budget, as <see cref="HoldDecoding"/> does for gRPC. Counting opening
     /// braces counts the objects, because keys and values are in base64 and contain no braces.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public Problem? CheckDecoding(ReadOnlySpan<byte> json) => (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
@@ -97,7 +119,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
     public void HoldParts(HttpContext? context, int parts)
     {
-        if ((long)parts * PartBytes is > FreeBytes and long bytes && context is not null && _currentBody.Value is null
+        if ((long)parts * PartBytes is > FreeBytes and long bytes && context is not null && context.Features.Get<ApiRequest>() is not { Policy.IsGrpc: true }
             && !new RequestMemory(budget.Requests, context, context.Request.BodyReader).TryHold(bytes))
         {
             throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
@@ -161,14 +183,19 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
     /// <summary>A request body that charges its buffered bytes to the budget.</summary>
     /// <param name="publicDeadline">The deadline for receiving the body if the caller may be unauthenticated; otherwise null.</param>
-    private sealed class MeteredRequestBody(MemoryLimiter requests, HttpContext context, PipeReader body, CancellationTokenSource? publicDeadline)
+    internal sealed class MeteredRequestBody(MemoryLimiter requests, HttpContext context, PipeReader body, CancellationTokenSource? publicDeadline)
         : PipeReader, IRequestBodyPipeFeature, IDisposable
     {
         private RequestMemory? _memory;
         private long _bufferedBytes;
         private bool _isInMessage;
+        private bool _isAborted;
 
         public PipeReader Reader => this;
+
+        /// <summary>True to end the body without an error when its client leaves. That is how every watch ends, and an exception would be thrown again by each
+        /// of a dozen callers, which costs more than the rest of the connection's end.</summary>
+        public bool EndsWhenAborted { get; set; }
 
         [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
         public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
@@ -180,7 +207,17 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             }
 
             _memory?.WaitsForClient = true;
-            ReadResult read = await body.ReadAsync(publicDeadline?.Token ?? cancellationToken);
+            ReadResult read;
+            try
+            {
+                read = await body.ReadAsync(publicDeadline?.Token ?? cancellationToken);
+            }
+            catch (Exception left) when (EndsWhenAborted && left is IOException or OperationCanceledException && context.RequestAborted.IsCancellationRequested)
+            {
+                _isAborted = true;
+                read = new ReadResult(ReadOnlySequence<byte>.Empty, isCanceled: false, isCompleted: true);
+            }
+
             _memory?.WaitsForClient = false;
             if (read.Buffer.Length > FreeBytes && publicDeadline is null
                 && !await (_memory ??= new(requests, context, body)).HoldAsync(AnnouncedBytes(read.Buffer)))
@@ -203,9 +240,12 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
         public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
         {
-            // The gRPC library leaves bytes in the buffer only if their message is incomplete.
+            // A reader leaves bytes in the buffer only if their message is incomplete.
             _isInMessage = !consumed.Equals(examined);
-            body.AdvanceTo(consumed, examined);
+            if (!_isAborted)
+            {
+                body.AdvanceTo(consumed, examined);
+            }
         }
 
         public override void CancelPendingRead() => body.CancelPendingRead();
@@ -214,6 +254,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
 
         public void Dispose() => publicDeadline?.Dispose();
 
+        /// <summary>Raises the request's memory to the given number of bytes.</summary>
+        /// <exception cref="RpcException">That does not fit into the memory budget now, or is too much for an unauthenticated caller.</exception>
         public void Hold(long bytes)
         {
             if (bytes > MaxPublicBytes && publicDeadline is not null)
@@ -230,12 +272,10 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
         /// <summary>The length of the first message with its header. With this much memory, it is not refused halfway.</summary>
         private static long AnnouncedBytes(in ReadOnlySequence<byte> buffer)
         {
-            Span<byte> header = stackalloc byte[1 + sizeof(uint)];
-            buffer.Slice(0, header.Length).CopyTo(header);
-            long messageBytes = BinaryPrimitives.ReadUInt32BigEndian(header[1..]);
+            long messageBytes = LengthOfFirstMessage(buffer);
 
-            // The gRPC library refuses a message that is far too long, with a better error.
-            return messageBytes > 2L * Kv.HardLimits.MaxValueBytes ? buffer.Length : Math.Max(buffer.Length, header.Length + messageBytes);
+            // The reader refuses a message that is far too long, with a better error.
+            return messageBytes > 2L * Kv.HardLimits.MaxValueBytes ? buffer.Length : Math.Max(buffer.Length, ChunkedGrpcResponse.PrefixBytes + messageBytes);
         }
 
         private void Note(in ReadResult read)

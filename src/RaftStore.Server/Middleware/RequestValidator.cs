@@ -4,12 +4,12 @@ using RaftStore.Server.Connections;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method, and Consul's.</summary>
-internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSettings settings, CommonHeaders common) : GuardMiddleware(next)
+internal sealed class RequestValidator(ServerSettings settings, CommonHeaders common)
 {
     private readonly HostFilter _hosts = new(settings);
 
-    /// <inheritdoc/>
-    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
+    /// <returns>Null if the request may proceed; otherwise the error to respond with.</returns>
+    public Problem? Check(HttpContext context, ApiRequest request)
     {
         if (HttpProtocol.IsHttp2(context.Request.Protocol))
         {
@@ -20,11 +20,6 @@ internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSe
             context.Response.Headers.Connection = "close";
         }
 
-        return new(Validate(context, request));
-    }
-
-    private Problem? Validate(HttpContext context, ApiRequest request)
-    {
         if (!request.Policy.AllowsAnyHost && !_hosts.Allows(context))
         {
             return new Problem(ProblemType.HostNotAllowed,

@@ -8,17 +8,19 @@ using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Wraps each request. Charges its stream, writes any error response, and records the request in the metrics, the trace and the audit log.</summary>
-/// <remarks>One middleware handles errors, telemetry and auditing, because every additional async middleware costs an allocation per request.</remarks>
-internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders common, RequestTelemetry telemetry, InternalErrorReporter internalErrors)
+/// <summary>Wraps each request. Charges its stream, makes the checks that all endpoints share, writes any error response, and records the request in the
+/// metrics, the trace and the audit log. Thread-safe.</summary>
+internal sealed class RequestScope(
+    RequestValidator validator, NodeStateGuard nodeState, AccessControl access, CommonHeaders common, RequestTelemetry telemetry,
+    InternalErrorReporter internalErrors)
 {
-    /// <summary>Runs the rest of the pipeline.</summary>
-    public async Task InvokeAsync(HttpContext context)
+    /// <summary>Serves a request.</summary>
+    /// <param name="handler">Runs if the request passes the checks. It writes the response, or sets <see cref="ApiRequest.Problem"/>.</param>
+    public async Task RunAsync(HttpContext context, ApiRequest request, RequestDelegate handler)
     {
         long started = Stopwatch.GetTimestamp();
-        ApiRequest request = ApiRequest.Of(context);
         using ConnectionLimiter.BusyConnectionScope usage = new(context);
-        using StreamMemory stream = new(context);
+        using StreamMemory stream = new(context, request);
         using Activity? activity = telemetry.Begin(context, request);
         try
         {
@@ -34,7 +36,13 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, CommonHeaders
                     await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
                 }
 
-                await next(context);
+                request.Problem = validator.Check(context, request);
+                request.Problem ??= await nodeState.CheckAsync(context, request);
+                request.Problem ??= await access.CheckAsync(context, request);
+                if (request.Problem is null)
+                {
+                    await handler(context);
+                }
             }
 
             if (request.Problem is null && !request.Policy.IsGrpc && MustFlush(context))

@@ -7,12 +7,10 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Authenticates the caller, applies their rate limit, checks the endpoint's permission, and opens the request's entry in the audit log.</summary>
 /// <param name="log">Null without <c>--audit-log</c>.</param>
-internal sealed class AccessControlMiddleware(
-    RequestDelegate next, RequestAuthenticator authenticator, Authorizer permissions, ClientLimits limits, FairQueuing fairness, AuditLog? log = null)
-    : GuardMiddleware(next)
+internal sealed class AccessControl(RequestAuthenticator authenticator, Authorizer permissions, ClientLimits limits, FairQueuing fairness, AuditLog? log = null)
 {
-    /// <inheritdoc/>
-    protected override async ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
+    /// <returns>Null if the request may proceed; otherwise the error to respond with.</returns>
+    public async ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
     {
         (Caller caller, Problem? problem) = await authenticator.IdentifyAsync(context, request);
         Problem? rateLimited = IsRateLimited(request, caller) ? limits.TakeRequest(ClientOf(context, caller)) : null;

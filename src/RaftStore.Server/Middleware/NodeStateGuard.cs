@@ -1,11 +1,19 @@
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Responds with 503 unless the node is in the endpoint's <see cref="RequiredNodeState"/>.</summary>
-internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node) : GuardMiddleware(next)
+internal sealed class NodeStateGuard(NodeService node)
 {
-    /// <inheritdoc/>
-    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request) => Check(request.Policy) is not { } problem ? default
-        : MustWait(request.Policy, problem) ? WaitForStartAsync(request.Policy, context.RequestAborted) : new(problem);
+    /// <returns>Null if the request may proceed; otherwise the error to respond with.</returns>
+    public ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
+    {
+        Problem? problem = Check(request.Policy);
+        if (problem is not null && MustWait(request.Policy, problem))
+        {
+            return WaitForStartAsync(request.Policy, context.RequestAborted);
+        }
+
+        return new(problem);
+    }
 
     /// <summary>Delays a request to etcd's API until the node has started and loaded its snapshot, or until the request times out.</summary>
     private async ValueTask<Problem?> WaitForStartAsync(EndpointPolicy policy, CancellationToken cancellationToken)
