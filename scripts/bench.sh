@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures RaftStore beside etcd on this machine: three nodes each, driven in
 # turn by the same gRPC client. Writes raw JSON, tables and plots. It takes
-# about 25 minutes on two cores. Nothing else should run meanwhile.
+# about 30 minutes on two cores. Nothing else should run meanwhile.
 #
 #   scripts/bench.sh [--quick] [OPTION VALUE]…
 #
@@ -14,6 +14,7 @@
 #       bulk         large values, a backup, a cold start and a new member
 #       cloud        agents, puts and gets with 2 ms more for each sync and 1 ms
 #                    between nodes. Needs strace 5.3 or later
+#       failover     the time without a write after the leader dies or freezes
 #   --quick          small defaults, to try a part in under a minute
 #   --dotnet-clients instead compares RaftStore.Client with dotnet-etcd on etcd,
 #                    and its bursts with StackExchange.Redis on Redis, all with
@@ -43,7 +44,7 @@
 #            ETCD=none, RaftStore is measured alone
 # RAFTSTORE  a server binary, such as a native build (this checkout's build)
 # DATA_DIR   a directory on the disk to measure (.build)
-# BASE_PORT  the first of 24 ports (9700)
+# BASE_PORT  the first of 32 ports (9700)
 # BENCH      a built RaftStore.VersusEtcd.dll (this checkout's build)
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -56,7 +57,7 @@ only='' cells='' rounds='' agents='' watches=30000 objects=100000 quiet=10
   agents=10,30 watches=1000 objects=1000 quiet=1
 
 mode=parts
-readonly NUMBER='[1-9][0-9]{0,8}' PARTS='busy|fleet|replicas|watches|bulk|cloud'
+readonly NUMBER='[1-9][0-9]{0,8}' PARTS='busy|fleet|replicas|watches|bulk|cloud|failover'
 while (($# > 0)); do
   case $1 in
     --quick) shift && continue ;;
@@ -78,7 +79,7 @@ while (($# > 0)); do
 done
 
 base_port=${BASE_PORT:-9700}
-[[ $base_port =~ ^$NUMBER$ && $base_port -le 65512 ]] || die "$USAGE" "BASE_PORT=$base_port is not a number from 1 to 65512."
+[[ $base_port =~ ^$NUMBER$ && $base_port -le 65504 ]] || die "$USAGE" "BASE_PORT=$base_port is not a number from 1 to 65504."
 server=${RAFTSTORE:-}
 [[ -z $server || (-f $server && -x $server) ]] || die "$USAGE" "RAFTSTORE=$server is not a program."
 
@@ -173,7 +174,7 @@ if [[ $parts == *cloud* ]] && ! strace -f --seccomp-bpf -qq -o /dev/null -e trac
   needs="The part cloud delays syncs with strace. Install strace 5.3 or later, and allow ptrace (in a container: --cap-add SYS_PTRACE)."
   [[ -z $only ]] || die "$USAGE" "$needs"
   say "$needs Skipping that part."
-  parts=${parts%,cloud}
+  parts=${parts/,cloud/}
 fi
 program=${BENCH:-}
 [[ -z $program || -f $program ]] || die "$USAGE" "BENCH=$program is not a file."

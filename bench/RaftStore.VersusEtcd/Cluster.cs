@@ -83,8 +83,18 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
         }
     }
 
+    /// <summary>Sends a signal, such as <c>STOP</c>, to the node that <see cref="FindLeaderAsync"/> found.</summary>
+    public async Task SignalLeaderAsync(string signal)
+    {
+        using Process kill = Process.Start("bash", ["-c", $"kill -{signal} {Running(_leader).Id}"]);
+        await kill.WaitForExitAsync();
+    }
+
     /// <summary>Kills a follower with SIGKILL, and returns the time from its next start to its first linearizable read.</summary>
     public Task<TimeSpan> RestartFollowerAsync() => RestartAsync([(_leader + 1) % Store.NodeCount]);
+
+    /// <summary>The same for the node that <see cref="FindLeaderAsync"/> found.</summary>
+    public Task<TimeSpan> RestartLeaderAsync() => RestartAsync([_leader]);
 
     /// <summary>The same for all nodes at once: the time lasts until each has served a read.</summary>
     public Task<TimeSpan> RestartAllAsync() => RestartAsync([.. Enumerable.Range(0, Store.NodeCount)]);

@@ -42,6 +42,7 @@ internal sealed class Production(Settings settings, List<Sample> samples)
                     Part.Watches => WatchesAsync(cluster),
                     Part.Bulk => BulkAsync(cluster),
                     Part.Cloud => CloudAsync(cluster),
+                    Part.Failover => FailoverAsync(cluster),
                     _ => throw new ArgumentOutOfRangeException(nameof(part)),
                 });
                 Array.ForEach(clusters, one => one.Wipe());
@@ -130,6 +131,14 @@ internal sealed class Production(Settings settings, List<Sample> samples)
                 await MeasureAsync(Scenario.Empty, cluster.Name, workload, clients,
                     () => Workloads.ClosedLoopAsync(cluster, workload, Comparison.EmptyKeys, clients, settings.Seconds));
             }
+        }
+    }
+
+    private async Task FailoverAsync(Cluster cluster)
+    {
+        if (await MeasureAsync(Scenario.Failover, cluster.Name, "killed", Failover.Faults, () => Failover.MeasureAsync(cluster, "KILL", _quietTime / 2)))
+        {
+            await MeasureAsync(Scenario.Failover, cluster.Name, "frozen", Failover.Faults, () => Failover.MeasureAsync(cluster, "STOP", _quietTime / 2));
         }
     }
 

@@ -27,6 +27,7 @@ internal static class ProductionReport
             Part.Watches => ("Watches", $"--watches {settings.Watches}", Watches(results)),
             Part.Bulk => ("Bulk data", $"--objects {settings.Objects}", Bulk(results)),
             Part.Cloud => ("As in a cloud", $"{agents} --clients {string.Join(',', settings.Clients)} --seconds {settings.Seconds}", InCloud(results)),
+            Part.Failover => ("Failover", "", Failovers(results)),
             _ => throw new ArgumentOutOfRangeException(nameof(results)),
         };
         IEnumerable<string> failures = results.Samples.Where(sample => sample.Failure is not null)
@@ -38,7 +39,7 @@ internal static class ProductionReport
             Written by `scripts/bench.sh` on {results.Date:yyyy-MM-dd}.{(results.IsComplete ? "" : " **The run failed, so results are missing.**")}
             The raw figures are in [{Report.JsonOf(results.Part)}]({Report.JsonOf(results.Part)}). To repeat it:
 
-                scripts/bench.sh --only {Report.NameOf(results.Part)} --rounds {settings.Rounds} --quiet {settings.QuietSeconds} {options}
+                scripts/bench.sh --only {Report.NameOf(results.Part)} --rounds {settings.Rounds} --quiet {$"{settings.QuietSeconds} {options}".TrimEnd()}
 
             - Machine: {results.Machine}.
             - A store has three nodes on loopback, which sync to disk and share the machine with the client. One store runs at a time.
@@ -104,6 +105,15 @@ internal static class ProductionReport
         A cold start and a join last until each started node has served a linearizable read.
 
         {Tables(results, Scenario.Objects, "objects")}
+        """;
+
+    private static string Failovers(Results results) => $"""
+        ## From the leader's failure to the next write
+
+        A killed leader's kernel closes its connections. A frozen one (SIGSTOP) only falls silent, like a machine that has lost its power.
+        The client puts through the followers in turn, and gives each attempt {Failover.AttemptMs} ms. The time includes starting the shell that signals.
+
+        {Tables(results, Scenario.Failover, "faults")}
         """;
 
     private static string InCloud(Results results) => $"""

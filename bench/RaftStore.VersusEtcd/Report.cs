@@ -48,6 +48,7 @@ internal static class Report
             Metric.TotalMemoryMiB, Metric.LeaderMemoryMiB, Metric.OpenFiles, Metric.RenewalsPerSecond, Metric.RenewalP50Ms, Metric.RenewalP99Ms,
         ],
         Scenario.Watches => [Metric.WatchKiB, Metric.OpenCpuMicros, Metric.CpuMsPerSecond, Metric.ServerCpuMicrosPerOp],
+        Scenario.Failover => [Metric.P50Ms],
         Scenario.Large => [Metric.MsPerOp, Metric.ServerCpuMicrosPerOp],
         Scenario.Objects => [Metric.LoadSeconds, Metric.ColdStartSeconds, Metric.JoinSeconds, Metric.BackupSeconds, Metric.BackupMiB],
         _ => throw new ArgumentOutOfRangeException(nameof(scenario)),
@@ -99,7 +100,7 @@ internal static class Report
     public static string Table(Results results, Scenario scenario, string sizeLabel, Metric[]? metrics = null)
     {
         metrics ??= MetricsOf(scenario);
-        bool hasWorkloads = scenario is Scenario.Empty or Scenario.Filled or Scenario.Large;
+        bool hasWorkloads = scenario is Scenario.Empty or Scenario.Filled or Scenario.Large or Scenario.Failover;
         string[] others = results.Stores.Length > 1 ? [results.Stores[1].Name, "ratio"] : [];
         string[] header = ["workload", sizeLabel, .. metrics.SelectMany(metric => others.Prepend($"{results.Stores[0].Name} {Label(metric)}"))];
         List<IEnumerable<string>> lines = [header, header.Select(_ => "--:")];

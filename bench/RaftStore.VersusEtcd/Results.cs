@@ -24,6 +24,7 @@ internal enum Part
     Watches,
     Bulk,
     Cloud,
+    Failover,
 }
 
 /// <summary>A store's version and the flags of its first node, without paths of this machine.</summary>
@@ -40,6 +41,7 @@ internal enum Scenario
     Watches,
     Large,
     Objects,
+    Failover,
 }
 
 internal enum Metric
@@ -81,7 +83,7 @@ internal enum Metric
 }
 
 /// <summary>One round against one store.</summary>
-/// <param name="Size">What the scenario varies: clients, puts a second, watchers, keys, agents or bytes.</param>
+/// <param name="Size">What the scenario varies: clients, puts a second, watchers, keys, agents, bytes or faults.</param>
 /// <param name="Failure">Why there are no values; null if the round succeeded.</param>
 internal sealed record Sample(Scenario Scenario, string Store, string Workload, int Size, Dictionary<Metric, double> Values, string? Failure = null);
 

@@ -13,8 +13,8 @@ internal sealed record Store(string Name, string Version, string[] Command, int 
 
     public const int MaxNodes = NodeCount + 1;
 
-    /// <summary>A node has a port for clients, one for peers, and one for a relay.</summary>
-    public const int PortCount = 3 * MaxNodes;
+    /// <summary>A node has a port for clients, one for peers, one for a relay, and one for etcd's HTTP.</summary>
+    public const int PortCount = 4 * MaxNodes;
 
     /// <summary>Whether clients and peers use mutual TLS.</summary>
     public bool HasTls { get; init; }
@@ -49,12 +49,14 @@ internal sealed record Store(string Name, string Version, string[] Command, int 
     };
 
     // The quota is RaftStore's default; etcd's own, 2 GiB, would end a large run.
+    // With TLS, etcd serves gRPC through Go's slower HTTP server, unless HTTP has a port of its own (etcd-io/etcd issue 15402).
     public static Store Etcd(string path, int basePort) => new("etcd", VersionOf([path]), [path], basePort, (store, node, data) =>
     [
         "--name", $"n{node}", "--data-dir", data, "--listen-client-urls", store.ClientUrl(node), "--advertise-client-urls", store.ClientUrl(node),
         "--listen-peer-urls", $"{store.Scheme}127.0.0.1:{store.PeerPort(node)}", "--initial-advertise-peer-urls", store.PeerUrl(node),
         "--initial-cluster", store.Members(store.Scheme, node == NewNode ? MaxNodes : NodeCount),
         "--quota-backend-bytes", $"{8L << 30}", "--log-level", "error",
+        .. When(store.HasTls, "--listen-client-http-urls", $"https://127.0.0.1:{store.RelayPort(node) + MaxNodes}"),
         .. When(node == NewNode, "--initial-cluster-state", "existing"),
         .. store.TlsFlags(data, "--cert-file", "--key-file", "--trusted-ca-file", "--client-cert-auth"),
         .. store.TlsFlags(data, "--peer-cert-file", "--peer-key-file", "--peer-trusted-ca-file", "--peer-client-cert-auth"),
