@@ -23,4 +23,8 @@ internal static partial class BootstrapLog
 
     [LoggerMessage(2362, LogLevel.Warning, "The cluster has added this node, with a warning. {Warning}")]
     public static partial void JoinWarning(ILogger log, string warning);
+
+    [LoggerMessage(2393, LogLevel.Warning,
+        "{Name} of another cluster, {Cluster}, is at {Address}, where this node expects a peer. See 'Another cluster' in docs/health.md")]
+    public static partial void ForeignNode(ILogger log, string name, ClusterId cluster, string address);
 }

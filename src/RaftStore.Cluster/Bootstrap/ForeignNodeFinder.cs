@@ -9,7 +9,7 @@ namespace RaftStore.Cluster.Bootstrap;
 /// <param name="members">Returns the members as of the last applied entry.</param>
 /// <param name="isConnected">Tells whether a member has a connection to this node.</param>
 internal sealed class ForeignNodeFinder(
-    ServerSettings settings, PeerIdentity self, Func<Configuration> members, Func<NodeId, bool> isConnected, BootstrapEnvironment environment)
+    ServerSettings settings, PeerIdentity self, Func<Configuration> members, Func<NodeId, bool> isConnected, BootstrapEnvironment environment, ILogger log)
 {
     /// <summary>The time between two rounds, in milliseconds. In a healthy cluster, a round opens no connection.</summary>
     private const int IntervalMs = 10_000;
@@ -36,7 +36,13 @@ internal sealed class ForeignNodeFinder(
         {
             while (true)
             {
-                _found = await FindAsync();
+                ForeignNodes found = await FindAsync();
+                foreach (ProbedNode node in found.Nodes.Except(Found.Nodes))
+                {
+                    BootstrapLog.ForeignNode(log, node.Name, node.Cluster, node.Address);
+                }
+
+                _found = found;
                 await Task.Delay(TimeSpan.FromMilliseconds(IntervalMs), environment.Time, stopping);
             }
         }

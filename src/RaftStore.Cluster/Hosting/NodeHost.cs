@@ -398,7 +398,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             }
 
             PeerTransport transport = running.Transport;
-            ForeignNodeFinder finder = new(_settings, transport.Self, () => transport.Members, transport.HasConnectionFrom, environment);
+            ForeignNodeFinder finder = new(_settings, transport.Self, () => transport.Members, transport.HasConnectionFrom, environment, _log);
             Volatile.Write(ref _foreignNodes, finder);
             environment.Start(() => finder.RunAsync(Stopping));
 

@@ -1,92 +1,141 @@
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Connections;
 
 /// <summary>Makes the HTTP/2 responses that are ready together leave in one write (ADR 58). Kestrel flushes after each, which costs a TLS record and a system
-/// call. Here it flushes into a pipe. While further responses are ready, the pipe is drained from the thread pool's queue, so that Kestrel can add them
-/// first. Otherwise it is drained at once.</summary>
-internal sealed class CoalescingWriter : LargeBufferWriter, IDuplexPipe
+/// call. While further responses are ready, its bytes go into a pipe instead, and the thread pool drains that. A lone response is written directly.</summary>
+/// <remarks>Kestrel makes one call at a time, and none during a flush. So the transport has one writer: the drain while bytes are queued, and otherwise
+/// Kestrel.</remarks>
+internal sealed class CoalescingWriter(IDuplexPipe transport, ConnectionMemory memory) : PipeWriter, IDuplexPipe
 {
     /// <summary>Kestrel waits while the pipe holds this much, which fills a TLS record.</summary>
-    private const int MaxPendingBytes = 16 << 10;
+    private const int MaxQueuedBytes = 16 << 10;
 
-    private CoalescingWriter(PipeReader input, PipeWriter output)
-        : base(output) => Input = input;
+    private static readonly PipeOptions Options =
+        new(writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: MaxQueuedBytes, resumeWriterThreshold: 1, useSynchronizationContext: false);
+
+    private readonly PipeWriter _direct = transport.Output;
+    private PipeWriter? _queue;
+    private PipeWriter? _target;
+    private Task _draining = Task.CompletedTask;
+    private long _queuedBytes;
 
     /// <inheritdoc/>
-    public PipeReader Input { get; }
+    public PipeReader Input { get; } = transport.Input;
 
     /// <inheritdoc/>
     public PipeWriter Output => this;
 
+    /// <summary>Where the bytes go until the next flush.</summary>
+    private PipeWriter Target => _target ??= ChooseTarget();
+
     /// <summary>Serves a connection through a new writer. Completes when its last bytes have been passed on.</summary>
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        ConnectionMemory memory = connection.Features.GetRequiredFeature<ClientPipeWriter>().Memory;
-        MemoryPool<byte>? blocks = connection.Features.Get<IMemoryPoolFeature>()?.MemoryPool;
-        Pipe pipe = new(new PipeOptions(
-            blocks, new DrainScheduler(memory), PipeScheduler.Inline, MaxPendingBytes, resumeWriterThreshold: 1, useSynchronizationContext: false));
-        Task draining = DrainAsync(pipe.Reader, connection.Transport.Output, memory);
-        connection.Transport = new CoalescingWriter(connection.Transport.Input, pipe.Writer);
+        CoalescingWriter writer = new(connection.Transport, connection.Features.GetRequiredFeature<ClientPipeWriter>().Memory);
+        connection.Transport = writer;
         try
         {
             await next(connection);
         }
         finally
         {
-            await pipe.Writer.CompleteAsync();
-            await draining;
+            await writer.CompleteAsync();
         }
     }
 
-    private static async Task DrainAsync(PipeReader pending, PipeWriter output, ConnectionMemory memory)
+    /// <inheritdoc/>
+    public override Memory<byte> GetMemory(int sizeHint = 0) => Target.GetMemory(sizeHint);
+
+    /// <inheritdoc/>
+    public override Span<byte> GetSpan(int sizeHint = 0) => Target.GetSpan(sizeHint);
+
+    /// <inheritdoc/>
+    public override void Advance(int bytes) => Target.Advance(bytes);
+
+    /// <inheritdoc/>
+    public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
+    {
+        PipeWriter target = Target;
+        _target = null;
+        if (target != _direct)
+        {
+            Interlocked.Add(ref _queuedBytes, target.UnflushedBytes);
+        }
+
+        return target.FlushAsync(cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public override void CancelPendingFlush()
+    {
+        _queue?.CancelPendingFlush();
+        _direct.CancelPendingFlush();
+    }
+
+    /// <summary>Ends the drain after the queued bytes. The transport is completed by its owner.</summary>
+    public override void Complete(Exception? exception = null) => _queue?.Complete(exception);
+
+    /// <summary>The same, but also waits for the drain.</summary>
+    public override ValueTask CompleteAsync(Exception? exception = null)
+    {
+        Complete(exception);
+        return new ValueTask(_draining);
+    }
+
+    private PipeWriter ChooseTarget()
+    {
+        // The count includes the response that Kestrel is writing.
+        if (memory.UnsentResponses <= 1 && Volatile.Read(ref _queuedBytes) == 0)
+        {
+            return _direct;
+        }
+
+        if (_queue is null)
+        {
+            Pipe pipe = new(Options);
+            _queue = pipe.Writer;
+            _draining = DrainAsync(pipe.Reader);
+        }
+
+        return _queue;
+    }
+
+    private ValueTask<FlushResult> SendAsync(in ReadOnlySequence<byte> bytes)
+    {
+        foreach (ReadOnlyMemory<byte> segment in bytes)
+        {
+            _direct.Write(segment.Span);
+        }
+
+        ValueTask<FlushResult> flushing = _direct.FlushAsync();
+        return flushing.IsCompleted ? flushing : memory.HoldUntilFlushedAsync(flushing, Math.Max(bytes.Length, MaxQueuedBytes));
+    }
+
+    private async Task DrainAsync(PipeReader queued)
     {
         try
         {
-            bool isOver = false;
-            while (!isOver)
+            ReadResult read = default;
+            while (!read.IsCompleted)
             {
-                ReadResult read = await pending.ReadAsync();
-                foreach (ReadOnlyMemory<byte> bytes in read.Buffer)
+                read = await queued.ReadAsync();
+                if (!read.Buffer.IsEmpty)
                 {
-                    output.Write(bytes.Span);
+                    await SendAsync(read.Buffer);
+                    Interlocked.Add(ref _queuedBytes, -read.Buffer.Length);
                 }
 
-                ValueTask<FlushResult> flushing = output.FlushAsync();
-                if (!flushing.IsCompleted)
-                {
-                    flushing = memory.HoldUntilFlushedAsync(flushing, Math.Max(read.Buffer.Length, MaxPendingBytes));
-                }
-
-                FlushResult flushed = await flushing;
-                pending.AdvanceTo(read.Buffer.End);
-                isOver = read.IsCompleted || flushed.IsCompleted;
+                queued.AdvanceTo(read.Buffer.End);
             }
 
-            await pending.CompleteAsync();
+            await queued.CompleteAsync();
         }
         catch (Exception failure)
         {
             // Kestrel gets it from its next flush.
-            await pending.CompleteAsync(failure);
-        }
-    }
-
-    private sealed class DrainScheduler(ConnectionMemory memory) : PipeScheduler
-    {
-        public override void Schedule(Action<object?> action, object? state)
-        {
-            // The count includes the response that Kestrel is flushing.
-            if (memory.UnsentResponses > 1)
-            {
-                System.Threading.ThreadPool.UnsafeQueueUserWorkItem(action, state, preferLocal: true);
-            }
-            else
-            {
-                action(state);
-            }
+            await queued.CompleteAsync(failure);
         }
     }
 }

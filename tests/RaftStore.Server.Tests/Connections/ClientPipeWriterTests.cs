@@ -216,12 +216,12 @@ public sealed class ClientPipeWriterTests
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task Responses_Coalesced_ArriveInOrderBeforeTheConnectionEnds(int unsentResponses)
+    public async Task Responses_AloneOrTogether_ArriveInOrderBeforeTheConnectionEnds(int maxUnsent)
     {
         CountingStream wire = new();
         DefaultConnectionContext connection = new() { Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)) };
         ClientPipeWriter.Attach(connection, _unread, Client.NoLimits, new ActiveClientCounter(), NullLogger.Instance);
-        connection.Features.Get<ClientPipeWriter>()!.Memory.AddUnsentResponses(unsentResponses);
+        ConnectionMemory memory = connection.Features.Get<ClientPipeWriter>()!.Memory;
         byte[] responses = new byte[1 << 20];
         new Random(1).NextBytes(responses);
 
@@ -230,9 +230,13 @@ public sealed class ClientPipeWriterTests
             long writtenBytes = 0;
             foreach (byte[] response in responses.Chunk(777))
             {
+                int unsent = 1 + (response[0] % maxUnsent);
+                memory.AddUnsentResponses(unsent);
                 await coalescing.Transport.Output.WriteAsync(response);
+                await coalescing.Transport.Output.FlushAsync();
+                memory.AddUnsentResponses(-unsent);
                 writtenBytes += response.Length;
-                Assert.True(unsentResponses > 1 || wire.Length == writtenBytes, "a lone response has waited");
+                Assert.True(maxUnsent > 1 || wire.Length == writtenBytes, "a lone response has waited");
             }
         });
 

@@ -58,6 +58,18 @@ public sealed class MessageMemoryLimiterTests
     }
 
     [Fact]
+    public async Task PublicRequest_PastItsOwnDeadline_IsNotWaitedFor()
+    {
+        using CancellationTokenSource deadline = new();
+        using MessageMemoryLimiter.MeteredRequestBody body = _memory.Meter(new ManualRequest().Context, isPublic: true);
+        Task<ReadResult> reading = body.ReadAsync(deadline.Token).AsTask();
+
+        await deadline.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => reading.WaitAsync(Eventually.Deadline));
+    }
+
+    [Fact]
     public async Task Requests_ThatNeverArriveWhole_LeaveCapacityForOthers()
     {
         _budget.Requests.Resize(Limit);

@@ -24,6 +24,7 @@ public sealed class UnaryGrpcTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("007F000000" + Message, null, "8")]
     [InlineData("0100000003" + Message, null, "13")]
     [InlineData("0100000003" + Message, "gzip", "13")]
+    [InlineData("0100000012" + "1F8B0800000000000003" + "010600F9FF" + Message, "gzip", "13")]
     [InlineData("0200000003" + Message, "gzip", "13")]
     [InlineData("0100000003" + Message, "snappy", "12")]
     public async Task Call_WithThisBodyAndEncoding_HasThisStatus(string body, string? encoding, string status)

@@ -218,7 +218,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         _bootstrapper!.BecameMember(identity.Cluster, identity.Node, () => Transport!.Members);
         Start(Transport!.RunAsync);
         Start(new AddressPublisher(StartedReplica, Clock, Transport.Self, ProbeAsync, this).RunAsync);
-        _foreignNodes = new ForeignNodeFinder(_settings, Transport.Self, () => Transport.Members, Transport.HasConnectionFrom, environment);
+        _foreignNodes = new ForeignNodeFinder(_settings, Transport.Self, () => Transport.Members, Transport.HasConnectionFrom, environment, this);
         Start(() => _foreignNodes.RunAsync(Stopping));
     }
 

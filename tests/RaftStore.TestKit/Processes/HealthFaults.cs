@@ -86,6 +86,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         foreach (TestNode node in cluster.Nodes)
         {
             await views.FailAsync(cluster, node);
+            await node.Server.PrintsAsync("where this node expects a peer");
         }
 
         cluster.Nodes[1].Kill();

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.IO.Compression;
 using Grpc.Core;
 using Grpc.Net.Compression;
@@ -39,6 +40,8 @@ internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) 
         return message;
     }
 
+    private static RpcException Damaged() => new(new Status(StatusCode.Internal, "the message is not valid gzip"));
+
     private static GZipStream Open(byte[] compressed) => new(new MemoryStream(compressed), CompressionMode.Decompress);
 
     private long Measure(byte[] compressed, MessageMemoryLimiter.MeteredRequestBody body)
@@ -62,7 +65,13 @@ internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) 
         }
         catch (InvalidDataException)
         {
-            throw new RpcException(new Status(StatusCode.Internal, "the message is not valid gzip"));
+            throw Damaged();
+        }
+
+        // GZipStream takes a premature end for a regular one, and a message that is cut after a field is still valid. But gzip ends with its length.
+        if (length > 0 && BinaryPrimitives.ReadUInt32LittleEndian(compressed.AsSpan(^sizeof(uint))) != length)
+        {
+            throw Damaged();
         }
 
         return length;

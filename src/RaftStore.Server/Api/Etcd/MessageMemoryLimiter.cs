@@ -210,7 +210,9 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             ReadResult read;
             try
             {
-                read = await body.ReadAsync(publicDeadline?.Token ?? cancellationToken);
+                using CancellationTokenSource? either =
+                    publicDeadline is null ? null : CancellationTokenSource.CreateLinkedTokenSource(publicDeadline.Token, cancellationToken);
+                read = await body.ReadAsync(either?.Token ?? cancellationToken);
             }
             catch (Exception left) when (EndsWhenAborted && left is IOException or OperationCanceledException && context.RequestAborted.IsCancellationRequested)
             {

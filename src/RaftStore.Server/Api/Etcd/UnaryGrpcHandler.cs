@@ -43,6 +43,8 @@ internal sealed class UnaryGrpcHandler(EtcdInterceptor interceptor, MessageMemor
             context.Response.ContentType = EtcdErrorFormat.GrpcMediaType;
             if (isLong)
             {
+                // As in etcd, the deadline does not cut a message. The client would report that as an internal error.
+                context.RequestAborted = aborted;
                 await ChunkedGrpcResponse.SendAsync(context, response);
             }
             else
