@@ -21,8 +21,8 @@
 #   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them
-#   Failover      leaders die, proxies restart, and links are reset under CPU
-#                 overload; OVERLOAD_SECONDS=N says for how long (60)
+#   Failover      leaders die or freeze, proxies restart, and links are reset
+#                 under CPU overload; OVERLOAD_SECONDS=N says for how long (60)
 #   Fleet         a node restarts under AGENTS=N (600) clients with mutual TLS,
 #                 and none may lose its lease of LEASE_SECONDS=N (10); needs the
 #                 native build and an idle machine, so it runs only if named
@@ -42,6 +42,9 @@
 #   Monitoring    Prometheus scrapes a cluster, and runs our alerts and queries;
 #                 traces arrive over OTLP; HEALTHY_SECONDS=N (60) of healthy
 #                 load must raise no check
+#   Stability     floods, CPU limits, distance, slow disks, snapshots and pauses
+#                 may each cost one election in STABILITY_SECONDS=N (600); needs
+#                 the native build and an hour, so it runs only if named
 #   Upgrade       a rolling upgrade to a next version that only this suite
 #                 builds, and the way back
 #   Vault         Vault moves its storage from Consul, and fails over
@@ -74,7 +77,7 @@ Cells         default  anyone  test_suite
 Costs         named    anyone  need_native test_suite
 Dashboard     default  anyone  need_chromium test_suite
 Differential  default  anyone  need_etcd test_suite
-Failover      default  anyone  test_suite
+Failover      default  anyone  need_etcd test_suite
 Fleet         named    anyone  need_native test_suite
 Helm          default  root    need_etcd need_kubernetes need_helm need_pod_tools test_suite
 Hostile       named    root    need_native test_suite
@@ -83,6 +86,7 @@ Kubernetes    default  anyone  need_etcd need_kubernetes test_suite
 Monitoring    default  anyone  need_prometheus test_suite
 Packages      default  anyone  need_nuget_packages test_suite
 Pods          default  root    need_etcd need_pod_tools test_suite
+Stability     named    anyone  need_native test_suite
 Upgrade       default  anyone  need_next_version test_suite
 Vault         default  anyone  need_vault test_suite
 Zones         named    root    need_wirefilter test_suite'

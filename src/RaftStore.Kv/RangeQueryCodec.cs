@@ -51,11 +51,10 @@ internal static class RangeQueryCodec
         return command;
     }
 
-    /// <summary>Decodes a query from at least <see cref="MinBytes"/> bytes.</summary>
+    /// <summary>Validates a query of at least <see cref="MinBytes"/> bytes.</summary>
     /// <returns>The error, or null.</returns>
-    internal static string? Read(ReadOnlySpan<byte> bytes, out RangeQuery query)
+    internal static string? Check(ReadOnlySpan<byte> bytes)
     {
-        query = default;
         if (bytes.Length < HeaderBytes || bytes[2] >> OrderShift > (byte)RangeSortOrder.Value || bytes[3] != 0)
         {
             return $"a read of {bytes.Length} bytes has flags {bytes[2]} and condition {bytes[3]}";
@@ -65,19 +64,33 @@ internal static class RangeQueryCodec
         long endBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[8..]);
         int limit = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]);
         bool hasEnd = (bytes[2] & HasEndFlag) != 0;
-        ReadOnlySpan<byte> numbers = bytes[NumbersAt..];
-        ReadOnlySpan<byte> rest = bytes[HeaderBytes..];
-        if (startBytes + endBytes != rest.Length || (!hasEnd && endBytes != 0) || limit < 0 || numbers.FieldAt(0) < 0)
+        int restBytes = bytes.Length - HeaderBytes;
+        if (startBytes + endBytes != restBytes || (!hasEnd && endBytes != 0) || limit < 0 || bytes[NumbersAt..].FieldAt(0) < 0)
         {
-            return $"a read of {limit} keys claims a start of {startBytes} and an end of {endBytes} bytes, but {rest.Length} bytes follow";
+            return $"a read of {limit} keys claims a start of {startBytes} and an end of {endBytes} bytes, but {restBytes} bytes follow";
         }
 
-        ReadOnlyMemory<byte> bounds = rest.ToArray();
-        ReadOnlyMemory<byte> start = bounds[..(int)startBytes];
-        query = new RangeQuery(hasEnd ? KeyRange.Between(start, bounds[(int)startBytes..]) : KeyRange.From(start))
+        return null;
+    }
+
+    /// <summary>Decodes a query from at least <see cref="MinBytes"/> bytes.</summary>
+    /// <returns>The error, or null.</returns>
+    internal static string? Read(ReadOnlySpan<byte> bytes, out RangeQuery query)
+    {
+        query = default;
+        if (Check(bytes) is { } error)
+        {
+            return error;
+        }
+
+        bool hasEnd = (bytes[2] & HasEndFlag) != 0;
+        ReadOnlySpan<byte> numbers = bytes[NumbersAt..];
+        ReadOnlyMemory<byte> bounds = bytes[HeaderBytes..].ToArray();
+        ReadOnlyMemory<byte> start = bounds[..BinaryPrimitives.ReadInt32LittleEndian(bytes[4..])];
+        query = new RangeQuery(hasEnd ? KeyRange.Between(start, bounds[start.Length..]) : KeyRange.From(start))
         {
             Revision = numbers.FieldAt(0),
-            Limit = limit,
+            Limit = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]),
             KeysOnly = (bytes[2] & KeysOnlyFlag) != 0,
             CountOnly = (bytes[2] & CountOnlyFlag) != 0,
             Order = (RangeSortOrder)(bytes[2] >> OrderShift),

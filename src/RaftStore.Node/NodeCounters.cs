@@ -61,10 +61,10 @@ public sealed class NodeCounters
     /// <summary>How many times the known leader changed or was lost.</summary>
     public long LeaderChanges { get; internal set; }
 
-    /// <summary>How many times the node learned of a new leader, or found a leader after having none.</summary>
+    /// <summary>The number of terms in which the node has known a leader.</summary>
     public long LeadersSeen { get; internal set; }
 
-    /// <summary>How many times the node declared its leader dead, because the leader closed its connections and accepted no new ones.</summary>
+    /// <inheritdoc cref="RaftNode.LeaderFailures"/>
     public long LeaderFailures { get; internal set; }
 
     /// <summary>Snapshots written.</summary>

@@ -108,6 +108,9 @@ public sealed record NodeStatus
     /// <inheritdoc cref="RaftNode.QuorumRoundTripMs"/>
     public long QuorumRoundTripMs { get; init; } = -1;
 
+    /// <inheritdoc cref="RaftNode.SilenceTimeoutMs"/>
+    public long SilenceTimeoutMs { get; init; }
+
     /// <summary>False while the disk is full: the log cannot grow, or a snapshot would not fit.</summary>
     public required bool HasLogSpace { get; init; }
 

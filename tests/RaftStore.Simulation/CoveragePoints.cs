@@ -160,6 +160,7 @@ internal static class CoveragePoints
         "pre-vote refused",
         "preferred member with slow links stayed a follower",
         "preferred member waited longer after its second crash",
+        "silent leader replaced early, and pausing leader kept",
         "process killed",
         "process paused",
         "event loop checked its inputs while applying",

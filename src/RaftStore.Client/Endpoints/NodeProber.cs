@@ -18,7 +18,10 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
     /// this long.</summary>
     private static readonly TimeSpan ElectionTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>The probe interval for failed nodes, and for nodes that are streaming a response to this client.</summary>
+    /// <summary>The probe interval for nodes that are streaming a response to this client. It lets a watch leave a silent node within a second.</summary>
+    private static readonly TimeSpan StreamInterval = 2 * UrgentInterval;
+
+    /// <summary>The probe interval for failed nodes.</summary>
     private static readonly TimeSpan BackgroundInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>The maximum probe interval for an address that a member advertises. The probe interval grows because an advertised address may be permanently
@@ -79,7 +82,8 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
         { IsVerified: false } when endpoints.HasHealthyNode => ClientContext.Min(BackgroundInterval * (1 << Math.Min(node.FailedProbes, 5)), MaxInterval),
         _ when isStalled => endpoints.HasLeader || now - _stalledSince > ElectionTime ? UrgentInterval : TimeSpan.Zero,
         { IsHealthy: false } or { HasResponded: false } => BackgroundInterval,
-        _ => streaming.Contains(node) || endpoints.State == RaftStoreConnectionState.NoLeader ? BackgroundInterval : null,
+        _ when streaming.Contains(node) => StreamInterval,
+        _ => endpoints.State == RaftStoreConnectionState.NoLeader ? BackgroundInterval : null,
     };
 
     private async Task ProbeAsync(NodeEndpoint node)

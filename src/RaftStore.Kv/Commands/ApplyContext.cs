@@ -9,7 +9,11 @@ namespace RaftStore.Kv.Commands;
 /// <summary>The entry being applied: the state it changes, the work it still has to do, and the result for its proposer.</summary>
 internal sealed class ApplyContext(KvState state)
 {
+    /// <summary>A longer copy is not reused, so that one large transaction does not hold memory for good.</summary>
+    private const int MaxReusedBytes = 64 << 10;
+
     private readonly Stack<IEnumerator> _rest = new();
+    private byte[] _kept = [];
 
     /// <summary>The replicated state. Commands change the state only through this property.</summary>
     internal KvState State => state;
@@ -95,6 +99,23 @@ internal sealed class ApplyContext(KvState state)
         KvResult result = budget.Read(state.Versions, query, state.Versions.CountLive(query.Range), ChangeId.Latest, state.LastChange);
         Inline = budget;
         return result;
+    }
+
+    /// <summary>Copies a command for work that outlasts its span. The copy is valid until the next call, so no result may refer to it.</summary>
+    internal ReadOnlyMemory<byte> Keep(ReadOnlySpan<byte> command)
+    {
+        if (command.Length > MaxReusedBytes)
+        {
+            return command.ToArray();
+        }
+
+        if (_kept.Length < command.Length)
+        {
+            _kept = new byte[command.Length];
+        }
+
+        command.CopyTo(_kept);
+        return _kept.AsMemory(0, command.Length);
     }
 
     /// <summary>Defers the rest of a long command to later calls of <see cref="Continue"/>, so that the apply thread can do other work in between. Readers

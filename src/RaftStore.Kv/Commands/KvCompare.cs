@@ -103,39 +103,45 @@ public readonly record struct KvCompare(
         Value.Span.CopyTo(target[(HeaderBytes + Key.Length + end.Length)..]);
     }
 
-    /// <summary>Reads a comparison from the start of <paramref name="source"/>, and advances the source past it.</summary>
-    /// <returns>False if the source does not start with a valid comparison.</returns>
-    internal static bool TryRead(ref ReadOnlyMemory<byte> source, out KvCompare compare)
+    /// <summary>The length of the encoded comparison at the start of a span; 0 if it is invalid.</summary>
+    internal static int LengthOf(ReadOnlySpan<byte> source)
     {
-        compare = default;
-        ReadOnlySpan<byte> header = source.Span;
-        if (header.Length < HeaderBytes || header[0] > (byte)KvCompareTarget.Exists || header[1] > (byte)KvCompareOperator.Greater
-            || header[2] is not (0 or RangeFlag or RangeFlag | HasEndFlag) || header[3] != 0)
+        if (source.Length < HeaderBytes || source[0] > (byte)KvCompareTarget.Exists || source[1] > (byte)KvCompareOperator.Greater
+            || source[2] is not (0 or RangeFlag or RangeFlag | HasEndFlag) || source[3] != 0)
         {
-            return false;
+            return 0;
         }
 
-        long keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(header[4..]);
-        long endBytes = BinaryPrimitives.ReadUInt32LittleEndian(header[8..]);
-        long valueBytes = BinaryPrimitives.ReadUInt32LittleEndian(header[12..]);
-        KvCompareTarget target = (KvCompareTarget)header[0];
-        bool isRange = header[2] != 0;
-        bool hasEnd = header[2] > RangeFlag;
-        ReadOnlyMemory<byte> rest = source[HeaderBytes..];
-        if (keyBytes + endBytes + valueBytes > rest.Length || (!isRange && keyBytes == 0) || (!hasEnd && endBytes > 0)
-            || (target != KvCompareTarget.Value && valueBytes > 0))
+        long keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[4..]);
+        long endBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
+        long valueBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[12..]);
+        long length = HeaderBytes + keyBytes + endBytes + valueBytes;
+        bool isRange = source[2] != 0;
+        bool hasEnd = source[2] > RangeFlag;
+        bool hasValue = source[0] == (byte)KvCompareTarget.Value;
+        if (length > source.Length || (!isRange && keyBytes == 0) || (!hasEnd && endBytes > 0) || (!hasValue && valueBytes > 0))
         {
-            return false;
+            return 0;
         }
 
-        ReadOnlyMemory<byte> key = rest[..(int)keyBytes];
-        rest = rest[(int)keyBytes..];
-        KeyRange? range = !isRange ? null : hasEnd ? KeyRange.Between(key, rest[..(int)endBytes]) : KeyRange.From(key);
-        rest = rest[(int)endBytes..];
-        compare = new KvCompare(key, range, target, (KvCompareOperator)header[1], BinaryPrimitives.ReadInt64LittleEndian(header[16..]),
-            rest[..(int)valueBytes]);
-        source = rest[(int)valueBytes..];
-        return true;
+        return (int)length;
+    }
+
+    /// <summary>Decodes exactly one valid comparison. The result refers to the bytes.</summary>
+    internal static KvCompare Decode(ReadOnlyMemory<byte> encoded)
+    {
+        ReadOnlySpan<byte> header = encoded.Span;
+        int endAt = HeaderBytes + BinaryPrimitives.ReadInt32LittleEndian(header[4..]);
+        int valueAt = endAt + BinaryPrimitives.ReadInt32LittleEndian(header[8..]);
+        long number = BinaryPrimitives.ReadInt64LittleEndian(header[16..]);
+        ReadOnlyMemory<byte> key = encoded[HeaderBytes..endAt];
+        KeyRange? range = header[2] switch
+        {
+            0 => null,
+            RangeFlag => KeyRange.From(key),
+            _ => KeyRange.Between(key, encoded[endAt..valueAt]),
+        };
+        return new KvCompare(key, range, (KvCompareTarget)header[0], (KvCompareOperator)header[1], number, encoded[valueAt..]);
     }
 
     /// <summary>Whether the comparison holds for one key. A range comparison must hold for every key; an empty range counts as a missing key.</summary>

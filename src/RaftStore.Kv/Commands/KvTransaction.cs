@@ -51,7 +51,11 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API
     /// accepts only plain transactions.</summary>
     /// <returns>The error, or null.</returns>
-    public string? Check() => TransactionPlan.Read(Encode(), out TransactionPlan plan) ?? plan.CheckPlain();
+    public string? Check()
+    {
+        ReadOnlyMemory<byte> command = Encode();
+        return KvCommand.Check(command.Span) ?? TransactionPlan.Decode(command).CheckPlain();
+    }
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()

@@ -19,6 +19,8 @@ internal readonly record struct ReadRangeCommand(RangeQuery Query) : ICommand<Re
 
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
+    public static string? Check(ReadOnlySpan<byte> bytes) => RangeQueryCodec.Check(bytes);
+
     public static string? Read(ReadOnlySpan<byte> bytes, out ReadRangeCommand command)
     {
         string? error = RangeQueryCodec.Read(bytes, out RangeQuery query);

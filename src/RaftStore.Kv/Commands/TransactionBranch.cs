@@ -37,32 +37,15 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     {
         for (int i = 0; i < plan.Compares.Length && FailedCompare < 0 && !meter.IsExceeded; i++)
         {
-            KvCompare compare = plan.Compares[i];
-            CostMeter? rangeMeter = compare.Range is null ? null : meter;
-            bool holds = compare.Holds(default(KvItemSpan));
-            ItemVisitor check = (in KvItemSpan item) =>
+            if (plan.Compares[i].Range is null)
             {
-                rangeMeter?.Charge(compare.CostPerKey);
-                holds = compare.Holds(item);
-                if (!holds)
-                {
-                    SeenBytes = KvResult.ItemBytes + item.Length;
-                    maxSeenBytes.Value -= SeenBytes;
-                    Seen = maxSeenBytes.Value >= 0 ? item.ToItem() : null;
-                }
-
-                return holds;
-            };
-            RangeScan scan = new(store, compare.Range ?? KeyRange.Only(compare.Key), asOf) { Meter = rangeMeter };
-            while (scan.VisitBatch(check, RangeScan.KeysPerStep) && !scan.IsOver && !meter.IsExceeded)
-            {
-                yield return null;
+                CompareKey(i, store, asOf, maxSeenBytes);
+                continue;
             }
 
-            FailedCompare = holds ? -1 : i;
-            if (compare.Range is not null)
+            foreach (object? pause in CompareRange(i, store, asOf, meter, maxSeenBytes))
             {
-                yield return null;
+                yield return pause;
             }
         }
 
@@ -83,4 +66,45 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     /// <summary>Builds the transaction's result from the results of its operations.</summary>
     internal KvResult Result(long revision, IReadOnlyList<KvResult> parts)
         => new(FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed, revision, 0, Math.Max(0, FailedCompare), Seen) { Parts = parts };
+
+    private void CompareKey(int index, VersionStore store, ChangeId asOf, StrongBox<long> maxSeenBytes)
+    {
+        using StoreLock.LockScope scope = store.EnterRead(asOf);
+        KvItemSpan item = store.Find(plan.Compares[index].Key.Span, asOf) is { IsTombstone: false } version ? version.AsSpan() : default;
+        Compare(index, item, maxSeenBytes);
+    }
+
+    private IEnumerable CompareRange(int index, VersionStore store, ChangeId asOf, CostMeter meter, StrongBox<long> maxSeenBytes)
+    {
+        // An empty range counts as a missing key.
+        Compare(index, item: default, maxSeenBytes);
+        ItemVisitor check = (in KvItemSpan item) =>
+        {
+            meter.Charge(plan.Compares[index].CostPerKey);
+            return Compare(index, item, maxSeenBytes);
+        };
+        RangeScan scan = new(store, plan.Compares[index].Range!.Value, asOf) { Meter = meter };
+        while (scan.VisitBatch(check, RangeScan.KeysPerStep) && !scan.IsOver && !meter.IsExceeded)
+        {
+            yield return null;
+        }
+
+        yield return null;
+    }
+
+    /// <summary>Evaluates a comparison for one item, and records the result in place of any earlier one.</summary>
+    /// <param name="item">The default value for a missing key.</param>
+    private bool Compare(int index, in KvItemSpan item, StrongBox<long> maxSeenBytes)
+    {
+        bool holds = plan.Compares[index].Holds(item);
+        FailedCompare = holds ? -1 : index;
+        if (!holds && item.Version > 0)
+        {
+            SeenBytes = KvResult.ItemBytes + item.Length;
+            maxSeenBytes.Value -= SeenBytes;
+            Seen = maxSeenBytes.Value >= 0 ? item.ToItem() : null;
+        }
+
+        return holds;
+    }
 }

@@ -5,52 +5,125 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Executes a <see cref="KvTransaction"/>.</summary>
-internal readonly record struct TransactionCommand(TransactionPlan Plan) : ICommand<TransactionCommand>
+/// <summary>Validates and executes a <see cref="KvTransaction"/>. It is inspected several times on its way, but decoded only to be applied.</summary>
+internal readonly ref struct TransactionCommand(ReadOnlySpan<byte> encoded) : ICommand<TransactionCommand>
 {
     private const int RangesPerStep = 16;
-    private const int MaxBorrowedBytes = 64 << 10;
+
+    private readonly ReadOnlySpan<byte> _encoded = encoded;
 
     public static byte Kind => KvTransaction.Kind;
 
-    public static bool MayGrow(ReadOnlySpan<byte> bytes)
-        => Inspect(bytes, static (error, plan) => error is not null || plan.MayGrow);
-
-    public static string? Check(ReadOnlySpan<byte> bytes) => Inspect(bytes, static (error, _) => error);
+    public static bool MayGrow(ReadOnlySpan<byte> bytes) => Check(bytes, KvTransaction.MaxOperations) is not null || HasGrowingOperation(bytes);
 
     public static bool MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
 
     public static string? Read(ReadOnlySpan<byte> bytes, out TransactionCommand command)
     {
-        string? error = TransactionPlan.Read(bytes.ToArray(), out TransactionPlan plan);
-        command = new TransactionCommand(plan);
-        return error;
+        command = new TransactionCommand(bytes);
+        return Check(bytes, KvTransaction.MaxOperations);
     }
 
     // The leases are checked later, in steps.
-    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => Plan.IsAllowed(permissions);
+    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => IsAllowed(_encoded, permissions);
 
     KvResult ICommand<TransactionCommand>.Apply(ApplyContext entry)
     {
-        entry.ContinueWith(CheckAndExecute(Plan, entry));
+        TransactionPlan plan = TransactionPlan.Decode(entry.Keep(_encoded));
+        entry.ContinueWith(CheckAndExecute(plan, entry));
         return entry.Result;
     }
 
-    /// <summary>Decodes a transaction in a temporary buffer. The value that <paramref name="inspect"/> returns must not reference the temporary
-    /// buffer.</summary>
-    private static T Inspect<T>(ReadOnlySpan<byte> bytes, Func<string?, TransactionPlan, T> inspect)
+    /// <param name="maxCount">How many comparisons there may be, and how many operations in each branch.</param>
+    /// <returns>The error, or null.</returns>
+    private static string? Check(ReadOnlySpan<byte> command, long maxCount)
     {
-        // Large buffers are not rented, because the shared pool would retain a buffer per thread and per core.
-        byte[]? borrowed = bytes.Length <= MaxBorrowedBytes ? ArrayPool<byte>.Shared.Rent(bytes.Length) : null;
-        Memory<byte> copy = (borrowed ?? new byte[bytes.Length]).AsMemory(0, bytes.Length);
-        bytes.CopyTo(copy.Span);
-        T result = inspect(TransactionPlan.Read(copy, out TransactionPlan plan), plan);
-        if (borrowed is not null)
+        if (command.Length < KvTransaction.HeaderBytes || command[1] != CommandLayout.Format || command[2] != 0 || command[3] != 0)
         {
-            ArrayPool<byte>.Shared.Return(borrowed);
+            return "a transaction is cut off, or has unknown flags";
         }
 
-        return result;
+        TransactionReader reader = new(command);
+        long longest = Math.Max(reader.CompareCount, Math.Max(reader.SuccessCount, reader.FailureCount));
+        if (longest > maxCount)
+        {
+            return $"a transaction may have {KvTransaction.MaxOperations} comparisons, and as many operations in each branch, nested ones included";
+        }
+
+        for (int i = 0; i < reader.CompareCount; i++)
+        {
+            if (command[reader.ReadCompare()].IsEmpty)
+            {
+                return $"comparison {i} of a transaction is malformed";
+            }
+        }
+
+        for (int i = 0; i < reader.OperationCount; i++)
+        {
+            ReadOnlySpan<byte> operation = command[reader.ReadOperation()];
+            if (operation.IsEmpty)
+            {
+                return $"operation {i} of a transaction is cut off";
+            }
+
+            string? error = operation[0] == Kind ? Check(operation, maxCount - longest) : CheckOperation(operation);
+            if (error is not null)
+            {
+                return error;
+            }
+        }
+
+        return reader.RemainingBytes == 0 ? null : $"{reader.RemainingBytes} bytes follow a transaction";
+    }
+
+    private static string? CheckOperation(ReadOnlySpan<byte> command)
+    {
+        if (KvCommand.Check(command) is { } error)
+        {
+            return error;
+        }
+
+        return CommandRegistry.Find(command)!.IsOperation && command[3] == (byte)KvConditionKind.None
+            ? null
+            : $"command kind {command[0]} with condition {command[3]} cannot be part of a transaction";
+    }
+
+    private static bool HasGrowingOperation(ReadOnlySpan<byte> command)
+    {
+        TransactionReader reader = new(command);
+        for (int i = 0; i < reader.CompareCount; i++)
+        {
+            reader.ReadCompare();
+        }
+
+        bool mayGrow = false;
+        for (int i = 0; i < reader.OperationCount && !mayGrow; i++)
+        {
+            ReadOnlySpan<byte> operation = command[reader.ReadOperation()];
+            mayGrow = operation[0] == Kind ? HasGrowingOperation(operation) : KvCommand.MayGrow(operation);
+        }
+
+        return mayGrow;
+    }
+
+    /// <summary>Whether the caller has the permissions for every comparison and operation, in both branches.</summary>
+    private static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions)
+    {
+        TransactionReader reader = new(command);
+        bool isAllowed = true;
+        for (int i = 0; i < reader.CompareCount && isAllowed; i++)
+        {
+            KvCompare compare = KvCompare.Decode(command[reader.ReadCompare()].ToArray());
+            isAllowed = compare.Range is { } range ? permissions.MayRead(range) : permissions.MayRead(compare.Key.Span);
+        }
+
+        for (int i = 0; i < reader.OperationCount && isAllowed; i++)
+        {
+            ReadOnlySpan<byte> operation = command[reader.ReadOperation()];
+            isAllowed = operation[0] == Kind ? IsAllowed(operation, permissions) : KvCommand.IsAllowed(operation, permissions);
+        }
+
+        return isAllowed;
     }
 
     private static IEnumerator CheckAndExecute(TransactionPlan plan, ApplyContext entry)

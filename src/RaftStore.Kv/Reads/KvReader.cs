@@ -48,13 +48,16 @@ public sealed class KvReader : IDisposable
     private CostMeter? _meter;
     private bool _isDisposed;
 
-    internal KvReader(KvView view, ReaderKind kind, long firstChange)
+    internal KvReader(KvView view, ReaderKind kind, long firstChange, ReaderRegistry.Stripe stripe)
     {
         View = view;
         Kind = kind;
         FirstChange = firstChange;
-        _registration = new LinkedListNode<KvReader>(this);
-        view.Readers.Add(_registration);
+        Stripe = stripe;
+        lock (stripe.Gate)
+        {
+            _registration = stripe.Open.AddLast(this);
+        }
     }
 
     /// <summary>The state that this reader reads.</summary>
@@ -68,6 +71,8 @@ public sealed class KvReader : IDisposable
 
     /// <summary>True if this reader pinned memory that was needed at the last check. It has until the next check to finish.</summary>
     internal bool IsMarkedForExpiry { get; set; }
+
+    internal ReaderRegistry.Stripe Stripe { get; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
 
@@ -125,11 +130,16 @@ public sealed class KvReader : IDisposable
     /// <exception cref="ArgumentException">The transaction is invalid or is not read-only.</exception>
     public ReadOnlyTransaction Read(KvTransaction transaction)
     {
-        string? error = TransactionPlan.Read(transaction.Encode(), out TransactionPlan plan);
-        View.Demand(error is not null || View.Permissions.IsUnrestricted || plan.IsAllowed(View.Permissions));
-        return error is null && !plan.MayWrite
-            ? new ReadOnlyTransaction(plan, Store, View)
-            : throw new ArgumentException(error ?? "The transaction may write.", nameof(transaction));
+        ReadOnlyMemory<byte> command = transaction.Encode();
+        if (KvCommand.Check(command.Span) is { } error)
+        {
+            throw new ArgumentException(error, nameof(transaction));
+        }
+
+        View.Demand(KvCommand.IsAllowed(command.Span, View.Permissions));
+        return transaction.OnlyReads
+            ? new ReadOnlyTransaction(TransactionPlan.Decode(command), Store, View)
+            : throw new ArgumentException("The transaction may write.", nameof(transaction));
     }
 
     /// <summary>The keys that a range has in the store's latest state, which may be newer than the view; 0 if the store is disposed. Takes O(log n), and
@@ -171,7 +181,7 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader pins only the changes made after
     /// <paramref name="revision"/>. The new reader cannot list changes older than this reader's <see cref="FirstChange"/>.</summary>
-    public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1));
+    public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1), Stripe);
 
     /// <summary>Writes the whole state with its history, without checking permissions. The order of the output depends only on the state.</summary>
     /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>

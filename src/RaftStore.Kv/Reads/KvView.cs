@@ -125,9 +125,9 @@ public sealed class KvView
     /// <summary>The permissions of the caller that reads through this view.</summary>
     public AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Opens a read scope on this view. Call this method on the apply thread, or while another reader of the view is open. If a view has no open
-    /// reader, the apply thread may free the view's key versions at any time. Most callers should use <see cref="Store.KvStore.OpenReader"/> instead.</summary>
-    public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
+    /// <summary>Opens a read scope on this view. Apply thread only, because that thread may free the view's key versions at any time. Other threads use
+    /// <see cref="Store.KvStore.OpenReader"/>.</summary>
+    public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange, Readers.Local);
 
     /// <summary>The same view with restricted permissions, which are checked before any key is looked up.</summary>
     public KvView For(AccountPermissions permissions)

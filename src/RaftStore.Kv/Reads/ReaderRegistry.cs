@@ -11,28 +11,19 @@ public enum ReaderKind
 }
 
 /// <summary>The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.</summary>
+/// <remarks>Each processor has its own list and lock, and the apply thread visits one after the other. A reader that takes over another's versions joins that
+/// reader's stripe, so that a visit cannot miss both.</remarks>
 internal sealed class ReaderRegistry
 {
-    private readonly LinkedList<KvReader> _open = [];
+    private readonly Stripe[] _stripes = [.. Enumerable.Range(0, ProcessorStripes.Count).Select(_ => new Stripe())];
     private Action? _whenIdle;
 
-    /// <summary>Guards the list. To open a reader on the latest view, take this lock before reading that view.</summary>
-    internal Lock Gate { get; } = new();
-
-    /// <summary>True once the store is disposed. Guarded by <see cref="Gate"/>.</summary>
-    internal bool IsClosed { get; private set; }
-
-    internal void Add(LinkedListNode<KvReader> reader)
-    {
-        lock (Gate)
-        {
-            _open.AddLast(reader);
-        }
-    }
+    /// <summary>The calling thread's stripe.</summary>
+    internal Stripe Local => _stripes[ProcessorStripes.Current];
 
     internal void Remove(LinkedListNode<KvReader> reader)
     {
-        lock (Gate)
+        lock (reader.Value.Stripe.Gate)
         {
             reader.List?.Remove(reader);
         }
@@ -43,15 +34,16 @@ internal sealed class ReaderRegistry
     /// <summary>Returns the minimum of <paramref name="revision"/> and the oldest revision that any open reader needs.</summary>
     internal long OldestNeeded(long revision)
     {
-        lock (Gate)
+        foreach (Stripe stripe in _stripes)
         {
-            foreach (KvReader reader in _open)
+            using Lock.Scope scope = stripe.Gate.EnterScope();
+            foreach (KvReader reader in stripe.Open)
             {
                 revision = Math.Min(revision, reader.FirstChange);
             }
-
-            return revision;
         }
+
+        return revision;
     }
 
     /// <inheritdoc cref="Store.KvStore.CheckReaders"/>
@@ -59,11 +51,12 @@ internal sealed class ReaderRegistry
     /// and may be expired.</param>
     internal void Check(long firstChange, bool isMemoryShort)
     {
-        lock (Gate)
+        // Versions are freed in order, so expiring a young reader gains little. Taking half of the revisions at a time bounds the number of checks.
+        long middle = firstChange - ((firstChange - OldestNeeded(firstChange)) / 2);
+        foreach (Stripe stripe in _stripes)
         {
-            // Versions are freed in order, so expiring a young reader gains little. Taking half of the revisions at a time bounds the number of checks.
-            long middle = firstChange - ((firstChange - OldestNeeded(firstChange)) / 2);
-            for (LinkedListNode<KvReader>? node = _open.First, next; node is not null; node = next)
+            using Lock.Scope scope = stripe.Gate.EnterScope();
+            for (LinkedListNode<KvReader>? node = stripe.Open.First, next; node is not null; node = next)
             {
                 next = node.Next;
                 KvReader reader = node.Value;
@@ -71,7 +64,7 @@ internal sealed class ReaderRegistry
                 bool pinsNeededMemory = holdsGarbage && isMemoryShort;
                 if (pinsNeededMemory && reader.IsMarkedForExpiry && reader.FirstChange < middle)
                 {
-                    _open.Remove(node);
+                    stripe.Open.Remove(node);
                 }
 
                 reader.IsMarkedForExpiry = pinsNeededMemory;
@@ -83,16 +76,17 @@ internal sealed class ReaderRegistry
     /// backup reader fails.</summary>
     internal void Close(Action free)
     {
-        lock (Gate)
+        foreach (Stripe stripe in _stripes)
         {
-            IsClosed = true;
-            _whenIdle = free;
-            foreach (KvReader reader in _open.Where(reader => reader.Kind == ReaderKind.Client).ToArray())
+            using Lock.Scope scope = stripe.Gate.EnterScope();
+            stripe.IsClosed = true;
+            foreach (KvReader reader in stripe.Open.Where(reader => reader.Kind == ReaderKind.Client).ToArray())
             {
-                _open.Remove(reader);
+                stripe.Open.Remove(reader);
             }
         }
 
+        Volatile.Write(ref _whenIdle, free);
         FreeIfIdle();
     }
 
@@ -102,5 +96,17 @@ internal sealed class ReaderRegistry
         {
             Interlocked.Exchange(ref _whenIdle, null)?.Invoke();
         }
+    }
+
+    /// <summary>The readers of one processor.</summary>
+    internal sealed class Stripe
+    {
+        /// <summary>Guards the other properties. To open a reader on the latest view, take this lock before reading that view.</summary>
+        internal Lock Gate { get; } = new();
+
+        internal LinkedList<KvReader> Open { get; } = [];
+
+        /// <summary>True once the store is disposed.</summary>
+        internal bool IsClosed { get; set; }
     }
 }

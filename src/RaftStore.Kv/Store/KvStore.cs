@@ -240,11 +240,13 @@ public sealed class KvStore : IDisposable
     /// <returns>The reader, or null if the store is disposed.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
     {
-        lock (_readers.Gate)
+        KvReader? previous = continued?.View.Readers == _readers ? continued : null;
+        ReaderRegistry.Stripe stripe = previous?.Stripe ?? _readers.Local;
+        lock (stripe.Gate)
         {
             KvView view = Current;
-            long firstChange = continued?.View.Readers == _readers ? Math.Min(continued.FirstChange, view.FirstChange) : view.FirstChange;
-            return _readers.IsClosed ? null : new KvReader(view, kind, firstChange);
+            long firstChange = Math.Min(previous?.FirstChange ?? long.MaxValue, view.FirstChange);
+            return stripe.IsClosed ? null : new KvReader(view, kind, firstChange, stripe);
         }
     }
 

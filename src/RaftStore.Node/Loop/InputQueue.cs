@@ -6,6 +6,7 @@ namespace RaftStore.Node.Loop;
 /// <summary>The event loop's input queue. Any thread may add inputs. The loop takes all queued inputs at once, by swapping two arrays under a short lock. The
 /// queue limits the number of requests, their total size, and the total size of frames. Notifications of completed work need no limit, because the amount of
 /// pending work is already limited.</summary>
+/// <remarks>Reads that wait for a ReadIndex are on a lock-free stack. Only the first one since the last <see cref="TakeAll"/> takes the lock.</remarks>
 internal sealed class InputQueue(NodeOptions options)
 {
     /// <summary>The maximum total size of the queued frames: enough for eight peers with 8 MiB in flight each. Frames beyond this limit are dropped, as if the
@@ -19,6 +20,7 @@ internal sealed class InputQueue(NodeOptions options)
     private readonly object _gate = new();
     private object[] _filling = new object[256];
     private object[] _taken = new object[256];
+    private Waiter? _newestRead;
     private int _filled;
     private int _takenCount;
     private int _waiters;
@@ -34,16 +36,7 @@ internal sealed class InputQueue(NodeOptions options)
     public bool IsClosed => Volatile.Read(ref _isClosed);
 
     /// <summary>The number of unfinished requests from callers on this node and on other nodes.</summary>
-    public int Waiters
-    {
-        get
-        {
-            lock (_gate)
-            {
-                return _waiters;
-            }
-        }
-    }
+    public int Waiters => Volatile.Read(ref _waiters);
 
     public InputQueueStats Load
     {
@@ -74,12 +67,30 @@ internal sealed class InputQueue(NodeOptions options)
     /// <summary>Adds a caller's read, or returns why it is refused.</summary>
     public RefusalReason TryAdd(ReadWaiter read)
     {
+        if (read.Revision == 0 && TryJoinReads(read))
+        {
+            return RefusalReason.None;
+        }
+
         lock (_gate)
         {
             RefusalReason reason = Admit(1, 0);
-            if (reason == RefusalReason.None)
+            if (reason != RefusalReason.None)
             {
-                Add(read, wakesLoop: _readsWakeLoop || read.Revision > 0);
+                return reason;
+            }
+
+            if (read.Revision > 0)
+            {
+                Add(read);
+                return reason;
+            }
+
+            // Nobody follows the links without the lock, so this one can be set afterwards.
+            read.ListNext = Interlocked.Exchange(ref _newestRead, read);
+            if (_readsWakeLoop)
+            {
+                WakeLoop();
             }
 
             return reason;
@@ -135,6 +146,7 @@ internal sealed class InputQueue(NodeOptions options)
         Array.Clear(_taken, 0, _takenCount);
         lock (_gate)
         {
+            MoveReads();
             (_taken, _filling) = (_filling, _taken);
             _takenCount = _filled;
             _filled = 0;
@@ -150,7 +162,7 @@ internal sealed class InputQueue(NodeOptions options)
     {
         lock (_gate)
         {
-            _waiters -= waiters;
+            Interlocked.Add(ref _waiters, -waiters);
             _heldBytes -= heldBytes;
         }
     }
@@ -164,14 +176,15 @@ internal sealed class InputQueue(NodeOptions options)
         lock (_gate)
         {
             _readsWakeLoop = forReads;
-            if (_filled == 0 && !_isStopped && timeoutMs != 0)
+            bool hasWork = _filled > 0 || (forReads && _newestRead is not null);
+            if (!hasWork && !_isStopped && timeoutMs != 0)
             {
                 _isLoopWaiting = true;
                 Monitor.Wait(_gate, timeoutMs);
                 _isLoopWaiting = false;
             }
 
-            return _filled > 0;
+            return _filled > 0 || _newestRead is not null;
         }
     }
 
@@ -219,17 +232,65 @@ internal sealed class InputQueue(NodeOptions options)
             return RefusalReason.ShuttingDown;
         }
 
-        if (_waiters + waiters > options.MaxWaiters || _heldBytes + bytes > options.MaxInputBytes)
+        if (_heldBytes + bytes > options.MaxInputBytes || !TryCountWaiters(waiters))
         {
             return RefusalReason.Overloaded;
         }
 
-        _waiters += waiters;
         _heldBytes += bytes;
         return RefusalReason.None;
     }
 
-    private void Add(object input, bool wakesLoop = true)
+    private bool TryCountWaiters(int count)
+    {
+        if (Interlocked.Add(ref _waiters, count) <= options.MaxWaiters)
+        {
+            return true;
+        }
+
+        Interlocked.Add(ref _waiters, -count);
+        return false;
+    }
+
+    /// <summary>Pushes a read unless the stack is empty. The first read was admitted under the lock, so the loop will take the stack even if it stops.</summary>
+    private bool TryJoinReads(ReadWaiter read)
+    {
+        if (IsClosed || !TryCountWaiters(1))
+        {
+            return false;
+        }
+
+        while (Volatile.Read(ref _newestRead) is { } newest)
+        {
+            read.ListNext = newest;
+            if (Interlocked.CompareExchange(ref _newestRead, read, newest) == newest)
+            {
+                return true;
+            }
+        }
+
+        read.ListNext = null;
+        Interlocked.Decrement(ref _waiters);
+        return false;
+    }
+
+    /// <summary>Moves the stack of reads to the other inputs, oldest first.</summary>
+    private void MoveReads()
+    {
+        int first = _filled;
+        Waiter? read = Interlocked.Exchange(ref _newestRead, null);
+        while (read is not null)
+        {
+            Waiter? older = read.ListNext;
+            read.ListNext = null;
+            Add(read);
+            read = older;
+        }
+
+        Array.Reverse(_filling, first, _filled - first);
+    }
+
+    private void Add(object input)
     {
         if (_filled == _filling.Length)
         {
@@ -237,7 +298,12 @@ internal sealed class InputQueue(NodeOptions options)
         }
 
         _filling[_filled++] = input;
-        if (_isLoopWaiting && wakesLoop)
+        WakeLoop();
+    }
+
+    private void WakeLoop()
+    {
+        if (_isLoopWaiting)
         {
             // Wake the event loop only once, even if more inputs arrive before it runs.
             _isLoopWaiting = false;

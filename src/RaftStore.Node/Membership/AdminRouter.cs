@@ -75,10 +75,23 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
     {
         for (int i = _requests.Count - 1; i >= 0; i--)
         {
-            if (_requests[i] is { Sent: { } sent, Action: MembershipAction } pending && sent.Term != context.Core.Term)
+            PendingAdminRequest pending = _requests[i];
+            if (pending.Sent is not { } sent || sent.Term == context.Core.Term)
+            {
+                continue;
+            }
+
+            NodeId leader = context.Core.Leader;
+            if (pending.Action is MembershipAction)
             {
                 rpc.Cancel(sent);
                 Retry(pending);
+            }
+            else if (pending.Action is TransferAction transfer && !leader.IsNone)
+            {
+                bool isDone = transfer.Target.IsNone ? leader != sent.To : leader == transfer.Target;
+                rpc.Cancel(sent);
+                End(pending, new AdminOutcome(isDone ? AdminResult.Done : AdminResult.TransferFailed, leader));
             }
         }
     }

@@ -20,7 +20,7 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
         inputs.Add<LogCompletionInput>(Handle);
         inputs.Add<PeerConnectionChange>(Handle);
         inputs.Add<PeerDisconnectedInput>(input => _core.PeerDisconnected(input.Peer));
-        inputs.Add<PeerDownInput>(input => context.Counters.LeaderFailures += _core.PeerDown(input.Peer) ? 1 : 0);
+        inputs.Add<PeerDownInput>(input => _core.PeerDown(input.Peer));
         inputs.Add<LogFetchResponse>(_core.LogFetched);
         inputs.Add<InstallSnapshotResponse>(_core.Step);
         inputs.Add<ShutdownInput>(_ => _core.Drain());

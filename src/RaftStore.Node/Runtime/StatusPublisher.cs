@@ -17,6 +17,7 @@ internal sealed class StatusPublisher
     private readonly SnapshotScheduler _snapshots;
     private volatile NodeStatus _status;
     private NodeId _leader;
+    private long _leaderTerm;
     private RaftRole _role;
     private TransferAttempt? _lastTransfer;
     private ImmutableDictionary<StepDownReason, long> _transfers = ImmutableDictionary<StepDownReason, long>.Empty;
@@ -44,7 +45,7 @@ internal sealed class StatusPublisher
         RaftNode core = _context.Core;
         long freshAsOfMs = FreshAsOfMs();
         bool hasSameProgress = old.CommitIndex == core.CommitIndex && old.DurableIndex == core.DurableIndex && old.FirstIndex == core.FirstIndex
-            && old.FreshAsOfMs == freshAsOfMs && old.QuorumRoundTripMs == core.QuorumRoundTripMs
+            && old.FreshAsOfMs == freshAsOfMs && old.QuorumRoundTripMs == core.QuorumRoundTripMs && old.SilenceTimeoutMs == core.SilenceTimeoutMs
             && old.SyncLatency == _log.SyncLatencyWindow.Summarize(_context.NowMs);
         bool hasSameState = old.AppliedIndex == core.AppliedIndex && old.Term == core.Term && old.Role == core.Role && old.Leader == VisibleLeader()
             && old.SnapshotIndex == _snapshots.LatestIndex && old.HasLogSpace == _log.HasSpace && old.DiskShortage == _log.Shortage
@@ -104,6 +105,7 @@ internal sealed class StatusPublisher
             LastTransfer = core.LastTransfer,
             Transfers = _transfers,
             QuorumRoundTripMs = core.QuorumRoundTripMs,
+            SilenceTimeoutMs = core.SilenceTimeoutMs,
             HasLogSpace = _log.HasSpace,
             DiskShortage = _log.Shortage,
             HasDiskAlarm = HasDiskAlarm(),
@@ -135,11 +137,17 @@ internal sealed class StatusPublisher
     private void Count()
     {
         RaftNode core = _context.Core;
+        _context.Counters.LeaderFailures = core.LeaderFailures;
         if (core.Leader != _leader)
         {
             _leader = core.Leader;
             _context.Counters.LeaderChanges++;
-            _context.Counters.LeadersSeen += _leader.IsNone ? 0 : 1;
+        }
+
+        if (!_leader.IsNone && core.Term != _leaderTerm)
+        {
+            _leaderTerm = core.Term;
+            _context.Counters.LeadersSeen++;
         }
 
         if (core.LastTransfer is { } transfer && !ReferenceEquals(transfer, _lastTransfer))

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 
 namespace RaftStore.Node.Waiters;
 
@@ -9,8 +8,8 @@ internal enum ContinuationMode
     /// <summary>All continuations run on the event loop's thread, because a simulation has no other thread.</summary>
     AllInline,
 
-    /// <summary>Continuations run on the thread pool, unless the caller asks for the event loop's thread. The loop spends at most
-    /// <see cref="CompletionBatch.MaxInlineMs"/> on continuations after each iteration.</summary>
+    /// <summary>Continuations run on the thread pool, unless at most <see cref="CompletionBatch.MaxInline"/> callers of an iteration ask for the event loop's
+    /// thread.</summary>
     SomeInline,
 }
 
@@ -18,9 +17,9 @@ internal enum ContinuationMode
 /// callers. Event loop only.</summary>
 internal sealed class CompletionBatch
 {
-    /// <summary>How long continuations may run on the event loop's thread after an iteration. When the time is up, the remaining continuations are queued on
-    /// the thread pool.</summary>
-    public const int MaxInlineMs = 5;
+    /// <summary>Building this many responses takes the event loop no longer than waking a thread for them. Under load there are more, and the loop builds
+    /// none.</summary>
+    public const int MaxInline = 4;
 
     /// <summary>The maximum number of callers that one work item resumes. Work items are kept small, so that a large batch of callers is spread over all
     /// processors.</summary>
@@ -60,22 +59,15 @@ internal sealed class CompletionBatch
     /// <summary>Gives all callers their results.</summary>
     public void Dispatch()
     {
+        if (Mode == ContinuationMode.SomeInline && _inline.Count > MaxInline)
+        {
+            _inline.ForEach(AddToWorkItem);
+            _inline.Clear();
+        }
+
         Flush();
-        int done = 0;
-        long startedTicks = _inline.Count == 0 ? 0 : Stopwatch.GetTimestamp();
-        bool HasTime() => Mode == ContinuationMode.AllInline || done == 0 || Stopwatch.GetElapsedTime(startedTicks).TotalMilliseconds < MaxInlineMs;
-        for (; done < _inline.Count && HasTime(); done++)
-        {
-            _inline[done].Deliver();
-        }
-
-        for (; done < _inline.Count; done++)
-        {
-            AddToWorkItem(_inline[done]);
-        }
-
+        _inline.ForEach(static completion => completion.Deliver());
         _inline.Clear();
-        Flush();
     }
 
     private void AddToWorkItem(IPendingContinuation completion)

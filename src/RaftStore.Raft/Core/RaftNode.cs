@@ -61,6 +61,7 @@ public sealed partial class RaftNode
             return;
         }
 
+        _state.LeaderSilence.Heard(message.From);
         switch (message)
         {
             case RoundTripProbe probe:
@@ -198,7 +199,7 @@ public sealed partial class RaftNode
     public Func<NodeId, bool?> CanHoldStore { get => _state.CanHoldStore; set => _state.CanHoldStore = value; }
 
     /// <summary>Whether this node measures round trips to the other voters. Without round-trip measurements, latency and leader priority never
-    /// trigger a leadership transfer.</summary>
+    /// trigger a leadership transfer, and only the election timeout replaces a silent leader.</summary>
     public bool MeasuresRoundTrips { get => _state.RoundTrips.IsEnabled; set => _state.RoundTrips.IsEnabled = value; }
 
     /// <summary>Call this when the process is about to stop. A stopping node reports itself as unhealthy, so leadership transfers prefer other
@@ -226,13 +227,7 @@ public sealed partial class RaftNode
     /// <summary>Call this if a disconnected peer accepts no new connection, or has restarted. If the peer is the leader, this node starts a
     /// pre-vote without waiting for its election timeout. Wrongly reporting a live leader as down is safe, because voters that still hear from the leader
     /// reject the pre-vote.</summary>
-    /// <returns>True if this node has stopped following its leader.</returns>
-    public bool PeerDown(NodeId peer)
-    {
-        Role before = _role;
-        Become(_role.PeerDown(peer));
-        return _role != before;
-    }
+    public void PeerDown(NodeId peer) => Become(_role.PeerDown(peer));
 
     /// <summary>Call this when the state machine is corrupt, or the node is otherwise unfit to lead. After this call, the node still votes and replicates the
     /// log, but does not act as leader.</summary>

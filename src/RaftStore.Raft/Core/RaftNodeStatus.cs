@@ -60,6 +60,12 @@ public sealed partial class RaftNode
     /// tick.</summary>
     public long QuorumRoundTripMs => _state.RoundTrips.AtLeastMs;
 
+    /// <summary>How long a leader may be silent before this node gives it up, in milliseconds; at most the minimum election timeout (ADR 59).</summary>
+    public long SilenceTimeoutMs => _state.LeaderSilence.TimeoutMs;
+
+    /// <summary>How many times this node has given up a leader before its election timeout, because the leader was down or silent.</summary>
+    public long LeaderFailures => _state.Evidence.Accusations;
+
     /// <summary>The last entry known to be committed.</summary>
     public long CommitIndex => _state.CommitIndex;
 

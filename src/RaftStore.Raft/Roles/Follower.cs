@@ -36,7 +36,7 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override int ReadsWaiting => _reads.Count;
 
-    public override long DueMs => _leader.IsNone || _reads.Count > 0 ? State.NowMs : State.Election.DueMs;
+    public override long DueMs => _leader.IsNone || _reads.Count > 0 ? State.NowMs : Math.Min(State.Election.DueMs, State.LeaderSilence.DueMs);
 
     /// <summary>Resumes following the previous leader after a failover is abandoned. If the leader stays silent, this node campaigns after the normal election
     /// timeout.</summary>
@@ -69,6 +69,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         _leaderContactMs = State.NowMs;
         State.LeaderSeenMs = State.NowMs;
         State.Incumbent = leader;
+        State.LeaderSilence.Restart(leader);
         State.Election.Reset();
         return true;
     }
@@ -76,7 +77,13 @@ internal sealed class Follower(CoreState state) : Role(state)
     public override Role Tick()
     {
         _reads.FailOverdue();
-        return State.Election.IsDue ? StartCampaign() : this;
+        if (State.Election.IsDue)
+        {
+            return StartCampaign();
+        }
+
+        bool isLeaderSilent = !_leader.IsNone && State.LeaderSilence.Tick();
+        return isLeaderSilent ? PeerDown(_leader) : this;
     }
 
     public override Role Step(Message message)

@@ -40,6 +40,7 @@ internal sealed class CoreState
         RoundTrips = new RoundTripMonitor(this);
         Backoff = new LeadershipBackoff(this);
         Evidence = new LeaderFailureDetector(this);
+        LeaderSilence = new LeaderSilenceTimer(this);
     }
 
     public RaftOptions Options { get; }
@@ -100,6 +101,8 @@ internal sealed class CoreState
     public bool IsDraining { get; set; }
 
     public LeaderFailureDetector Evidence { get; }
+
+    public LeaderSilenceTimer LeaderSilence { get; }
 
     /// <summary>The last entry known to be committed; always the end of a batch, and never past the last entry.</summary>
     public long CommitIndex { get; private set; }

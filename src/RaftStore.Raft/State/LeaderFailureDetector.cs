@@ -2,8 +2,8 @@ using RaftStore.Raft.Quorum;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Detects a failed leader from closed and refused connections (ADR 32). Detection only starts a pre-vote sooner, so a false positive cannot break
-/// safety.</summary>
+/// <summary>Weighs the evidence that a leader has failed: closed and refused connections (ADR 32), or silence (ADR 59). Evidence only starts a pre-vote
+/// sooner, so a false positive cannot break safety.</summary>
 internal sealed class LeaderFailureDetector(CoreState state)
 {
     /// <summary>How far back to look for other voters' disconnects when the leader seems to be down, in heartbeat intervals before the leader's last
@@ -12,12 +12,15 @@ internal sealed class LeaderFailureDetector(CoreState state)
 
     // When each voter last disconnected from this node.
     private readonly List<(NodeId Voter, long AtMs)> _disconnects = [];
-    private (NodeId Leader, long Term) _suspected;
+    private (NodeId Leader, long Term, long AtMs) _suspected;
 
     /// <summary>This term's leader if it is suspected to be down, or none. A leader is no longer a suspect once the minimum election timeout has passed since
-    /// its last message.</summary>
+    /// it was accused.</summary>
     public NodeId Suspect
-        => _suspected.Term == state.Term && state.NowMs - state.LeaderSeenMs < state.Options.MinElectionTimeoutMs ? _suspected.Leader : NodeId.None;
+        => _suspected.Term == state.Term && state.NowMs - _suspected.AtMs < state.Options.MinElectionTimeoutMs ? _suspected.Leader : NodeId.None;
+
+    /// <summary>How many times this node has accused a leader.</summary>
+    public long Accusations { get; private set; }
 
     /// <summary>Records that a peer's connections to this node have ended.</summary>
     public void Disconnected(NodeId peer)
@@ -30,7 +33,11 @@ internal sealed class LeaderFailureDetector(CoreState state)
     }
 
     /// <summary>Records that this term's leader appears to be down; see <see cref="Suspect"/>.</summary>
-    public void Accuse(NodeId leader) => _suspected = (leader, state.Term);
+    public void Accuse(NodeId leader)
+    {
+        _suspected = (leader, state.Term, state.NowMs);
+        Accusations++;
+    }
 
     /// <summary>True if the voters that are still connected form a quorum without the leader. If many voters disconnect at the same time as the leader, the
     /// fault is probably in a proxy or in the network, and the leader may be healthy.</summary>

@@ -6,6 +6,10 @@ internal sealed class LeadershipBackoff(CoreState state)
     /// <summary>The longest backoff. If a fault keeps recurring, leadership changes are about this far apart.</summary>
     public const long MaxDelayMs = 320_000;
 
+    /// <summary>The backoff resets this long after the last loss of leadership. The reset period must exceed the longest backoff, or the backoff would reset
+    /// while the node is still waiting.</summary>
+    public const long MemoryMs = 2 * MaxDelayMs;
+
     /// <summary>How long a higher-priority voter must be healthy before it takes over. Without this delay, a node that keeps crashing would become the leader
     /// after every restart.</summary>
     private const long MinReturnDelayMs = 10_000;
@@ -17,10 +21,6 @@ internal sealed class LeadershipBackoff(CoreState state)
     /// <summary>How long a leader must be slow before it transfers. Latency reports from the other voters arrive late, by one round trip plus two probe
     /// intervals. If all links slow down, the leader seems to be the only slow node until the other voters' latency reports arrive.</summary>
     private const long MinSlowDelayMs = 2_000;
-
-    /// <summary>The backoff resets this long after the last loss of leadership. The reset period must exceed the longest backoff, or the backoff would reset
-    /// while the node is still waiting.</summary>
-    private const long MemoryMs = 2 * MaxDelayMs;
 
     private long _lossDelayMs;
     private long _returnDelayMs = MinReturnDelayMs;

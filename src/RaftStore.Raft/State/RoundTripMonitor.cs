@@ -88,6 +88,15 @@ internal sealed class RoundTripMonitor(CoreState state)
     /// <summary>Records that the given voter lost leadership without transferring it.</summary>
     public void LeaderFailed(NodeId leader) => Find(leader)?.Backoff.SteppedDown(StepDownReason.NewerTerm);
 
+    /// <summary>Sends a probe. Only voters do that.</summary>
+    public void Probe(NodeId member)
+    {
+        if (IsEnabled && state.IsVoter)
+        {
+            Send(new RoundTripProbe(state.Id, member, state.Term, state.NowMs));
+        }
+    }
+
     public void Tick()
     {
         if (!IsEnabled)
@@ -201,7 +210,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         foreach (PeerRoundTripState peer in _peers)
         {
             ReachedVoters += IsReached(peer) ? 1 : 0;
-            Send(new RoundTripProbe(state.Id, peer.Id, state.Term, state.NowMs));
+            Probe(peer.Id);
         }
     }
 
@@ -218,7 +227,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         Member[] spares = [.. configuration.Learners.Where(learner => learner.IsSpare)];
         foreach (Member spare in spares)
         {
-            Send(new RoundTripProbe(state.Id, spare.Id, state.Term, state.NowMs));
+            Probe(spare.Id);
         }
 
         if (ReachedVoters + 1 >= Majority.Of(configuration.Voters.Length))

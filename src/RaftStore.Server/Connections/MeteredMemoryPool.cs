@@ -82,6 +82,8 @@ internal sealed class MeteredMemoryPool(MemoryPool<byte> blocks, ConnectionMemor
 
         public bool EndsResponse { get; set; }
 
+        public override Memory<byte> Memory => CreateMemory(_bytes.Length);
+
         public override Span<byte> GetSpan() => _bytes.Span;
 
         public override MemoryHandle Pin(int elementIndex = 0) => _bytes[elementIndex..].Pin();

@@ -99,14 +99,11 @@ internal sealed class PrometheusExporter : IDisposable
                 series = _series.Dictionary.GetOrAdd(tags.ToArray(), new MetricSeries(_bounds.Length));
             }
 
-            int bucket = Array.BinarySearch(_bounds, value);
-            lock (series)
+            series.AddToSum(value);
+            if (_bounds.Length > 0)
             {
-                series.Sum += value;
-                if (_bounds.Length > 0)
-                {
-                    series.Buckets[bucket < 0 ? ~bucket : bucket]++;
-                }
+                int bucket = _bounds.AsSpan().BinarySearch(value);
+                Interlocked.Increment(ref series.Buckets[bucket < 0 ? ~bucket : bucket]);
             }
         }
 
@@ -123,13 +120,8 @@ internal sealed class PrometheusExporter : IDisposable
             foreach ((Tag[] own, MetricSeries series) in _series.Dictionary.ToArray().OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal))
             {
                 Tag[] tags = alias?.Relabel(own) ?? own;
-                double sum;
-                long[] buckets;
-                lock (series)
-                {
-                    (sum, buckets) = (series.Sum, [.. series.Buckets]);
-                }
-
+                double sum = series.Sum;
+                long[] buckets = series.Buckets;
                 long count = 0;
                 for (int i = 0; i < buckets.Length; i++)
                 {
@@ -153,11 +145,23 @@ internal sealed class PrometheusExporter : IDisposable
             text.Append(CultureInfo.InvariantCulture, $"{name}{Labels(tags)} {value:R}\n");
     }
 
+    /// <summary>Takes no lock, so a scrape may see a measurement in the sum and not yet in its bucket, or the other way round.</summary>
     private sealed class MetricSeries(int bucketCount)
     {
-        public double Sum { get; set; }
+        private double _sum;
+
+        public double Sum => Volatile.Read(ref _sum);
 
         public long[] Buckets { get; } = new long[bucketCount];
+
+        public void AddToSum(double value)
+        {
+            double before = Sum;
+            while (!Interlocked.CompareExchange(ref _sum, before + value, before).Equals(before))
+            {
+                before = Sum;
+            }
+        }
     }
 
     /// <summary>Finds a series by a span of tags, so that recording a measurement allocates nothing.</summary>

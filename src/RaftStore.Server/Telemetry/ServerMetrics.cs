@@ -67,13 +67,15 @@ internal sealed class ServerMetrics(
             () => node.Status.FreshAsOfMs is >= 0 and long freshMs ? Math.Max(0, node.Clock.NowMs - freshMs) / 1e3 : null);
         Member("raftstore_raft_quorum_round_trip_seconds", "A voter's shortest round trip to a quorum in the last 3 s, in steps of about 10 ms.",
             () => node.Status.QuorumRoundTripMs is >= 0 and long roundTripMs ? roundTripMs / 1e3 : null);
+        Member("raftstore_raft_silence_timeout_seconds", "How long a leader may be silent before this node gives it up. Pauses and false alarms raise it.",
+            () => node.Status.SilenceTimeoutMs / 1e3);
     }
 
     private void DeclareWork()
     {
         Member("raftstore_raft_campaigns_total", "Elections that this node started.", () => node.Counters.Campaigns);
         Member("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () => node.Counters.LeaderChanges);
-        Member("raftstore_raft_leader_failures_total", "How often the node gave up its leader because of closed and refused connections.",
+        Member("raftstore_raft_leader_failures_total", "How often the node gave up its leader early, because it was down or silent.",
             () => node.Counters.LeaderFailures);
         Member("raftstore_raft_leaders_seen_total", "How often the node found a new leader.", () => node.Counters.LeadersSeen);
         Member("raftstore_raft_transfers_total", "Leadership transfers that this node started, by `reason`: transfer, no-capacity, slow-links or priority.",

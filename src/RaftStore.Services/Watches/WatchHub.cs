@@ -220,7 +220,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             }
 
             _unseen?.Dispose();
-            _unseen = reader?.View.OpenReader(ReaderKind.Node);
+            _unseen = reader?.KeepChangesAfter(reader.View.FirstChange - 1);
             CheckStall(replica.Status, replica.Counters.ApplyTimeUs);
             foreach (IWatchListener listener in _afterDispatch)
             {

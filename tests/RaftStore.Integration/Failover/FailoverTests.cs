@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using RaftStore.Client;
 using RaftStore.Etcd;
 using RaftStore.Testing.Network;
 
@@ -47,6 +48,42 @@ public sealed class FailoverTests : IDisposable
             Assert.Equal(term + 1, await cluster.TermAsync());
             leader.Start();
             await cluster.AllReadyAsync();
+        }
+    }
+
+    [Fact]
+    public async Task Watches_TheirNodeFreezes_MoveToAnotherNode()
+    {
+        Requires.Programs("etcdctl");
+        TestCluster cluster = await StartAsync(3, hasProxies: false, []);
+        string endpoints = string.Join(',', cluster.Nodes.Select(node => node.ClientAddress));
+        using ServerProcess etcdctl = ServerProcess.StartProgram(
+            ["etcdctl", $"--endpoints={endpoints}", "--keepalive-time=10s", "--keepalive-timeout=2s", "watch", "--rev=1", "k"]);
+        await using RaftStoreClient client = new(endpoints);
+        await using IAsyncEnumerator<WatchUpdate> watch = client.WatchAsync("k", new WatchOptions { FromRevision = 1 }).GetAsyncEnumerator();
+        await ChangeAsync(cluster.Nodes[0], "nothing is frozen");
+
+        // Each watch is on one of them.
+        foreach (TestNode frozen in cluster.Nodes)
+        {
+            await Eventually.PassAsync(TimeSpan.FromSeconds(2));
+            frozen.Pause();
+            await ChangeAsync(cluster.Nodes.First(node => node != frozen), $"{frozen.Name} is frozen");
+            await Eventually.PassAsync(TimeSpan.FromSeconds(1));
+            frozen.Resume();
+            await cluster.AllReadyAsync();
+        }
+
+        async Task ChangeAsync(TestNode node, string value)
+        {
+            Stopwatch clock = Stopwatch.StartNew();
+            Task<bool> next = watch.MoveNextAsync().AsTask();
+            await cluster.PutAsync(node, "k", value);
+            Assert.True(await next.WaitAsync(Eventually.Deadline));
+            Assert.Equal(value, watch.Current.Changes[0].Entry.Value.ToString());
+            long oursMs = clock.ElapsedMilliseconds;
+            await etcdctl.PrintsAsync(value);
+            Report($"{value}: our client had the change after {oursMs} ms, and etcdctl after at most {clock.ElapsedMilliseconds} ms");
         }
     }
 

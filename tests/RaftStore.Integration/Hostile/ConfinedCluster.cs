@@ -17,7 +17,7 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
 
     public const int ShortKeyCount = 100_000;
 
-    private readonly List<MemoryCgroup> _groups = [];
+    private readonly List<Cgroup> _groups = [];
     private readonly int[] _tlsPorts = [.. Enumerable.Range(0, Size).Select(_ => Ports.Next())];
     private readonly X509Certificate2Collection _authorities = [];
     private string? _rootToken;
@@ -27,7 +27,7 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
     /// <summary>The nodes. Their usual client ports serve only probes and metrics.</summary>
     public TestCluster Cluster { get; }
 
-    public IReadOnlyList<MemoryCgroup> Groups => _groups;
+    public IReadOnlyList<Cgroup> Groups => _groups;
 
     private string Certificates => Path.Combine(Cluster.Directory, "certs");
 
@@ -35,7 +35,7 @@ internal sealed class ConfinedCluster : ILauncher, IDisposable
     {
         while (_groups.Count < Size)
         {
-            _groups.Add(MemoryCgroup.Create(LimitBytes));
+            _groups.Add(Cgroup.Create(LimitBytes));
         }
 
         await Programs.RunAsync([.. Programs.Kvctl, "tls", "init", Certificates, .. Cluster.Nodes.Select(node => node.Name)]);

@@ -136,7 +136,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
 
     private ModelResult Transact(ReadOnlySpan<byte> command)
     {
-        _ = TransactionPlan.Read(command.ToArray(), out TransactionPlan plan);
+        TransactionPlan plan = TransactionPlan.Decode(command.ToArray());
         bool holds = plan.Compares.All(Holds);
         List<ReadOnlyMemory<byte>> operations = [.. Choose(plan)];
         foreach (ReadOnlyMemory<byte> operation in operations)

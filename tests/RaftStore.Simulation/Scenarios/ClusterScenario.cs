@@ -109,6 +109,7 @@ internal sealed class ClusterScenario
             _slowLeader.CheckPolicy(converged);
             new LastingFault(_world, new LargeFrameFault(_world)).Check(converged);
             new SmallMemoryFault(_world, _world.Membership).Check(converged);
+            new SilentLeaderFault(_world).Check(converged);
             new CrashingLeaderFault(_world).Check(converged);
         }
         else

@@ -28,6 +28,29 @@ public sealed class InputQueueTests
     }
 
     [Fact]
+    public async Task Reads_AddedByManyThreadsUntilTheQueueStops_AreTakenOnceAndInOrder()
+    {
+        InputQueue queue = new(new NodeOptions { Cluster = new ClusterId(1), Raft = new RaftOptions { Id = N1, Seed = 1 } });
+        WaiterPool<ReadWaiter> pool = new(owner => new ReadWaiter(owner));
+        Task<List<ReadWaiter>[]> adding = Task.WhenAll(Enumerable.Range(0, 3).Select(_ => Task.Run(() =>
+            Enumerable.Range(0, 30_000).Select(_ => pool.Rent()).Where(read => queue.TryAdd(read) == RefusalReason.None).ToList())));
+
+        List<object> taken = [];
+        while (taken.Count < 50_000)
+        {
+            Assert.True(queue.Wait(timeoutMs: 60_000));
+            taken.AddRange(queue.TakeAll());
+        }
+
+        queue.Stop();
+        taken.AddRange(queue.TakeAll());
+
+        List<ReadWaiter>[] admitted = await adding;
+        Assert.All(admitted, reads => Assert.True(taken.Intersect(reads).SequenceEqual(reads)));
+        Assert.Equal((taken.Count, taken.Count), (admitted.Sum(reads => reads.Count), queue.Waiters));
+    }
+
+    [Fact]
     public void TryAdd_AfterRelease_HasCapacityAgain()
     {
         Assert.Equal(RefusalReason.None, _queue.TryAdd(Write(60)));

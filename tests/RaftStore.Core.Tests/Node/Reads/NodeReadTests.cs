@@ -265,6 +265,7 @@ public sealed class NodeReadTests
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         leader.IsPaused = true;
+        cluster.Followers[1].IsPaused = true;
         long begun = cluster.NowMs;
 
         ClusterView view = cluster.Await(cluster.Followers[0].Replica.DescribeClusterAsync(cluster.NowMs + TimeoutMs));

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Tests.Waiters;
@@ -53,10 +52,11 @@ public sealed class CompletionTests
         await Task.CompletedTask;
     }
 
-    [Fact]
-    public void Dispatch_ResumeOnEventLoop_RunsHereForALimitedTime()
+    [Theory]
+    [InlineData(CompletionBatch.MaxInline, CompletionBatch.MaxInline, 0)]
+    [InlineData(CompletionBatch.MaxInline + 1, 0, 1)]
+    public void Dispatch_ResumeOnEventLoop_RunsHereOnlyForAFewCallers(int count, int inline, int workItems)
     {
-        const int count = 5;
         int loopThread = Environment.CurrentManagedThreadId;
         CountdownEvent left = new(count);
         int here = 0;
@@ -67,11 +67,9 @@ public sealed class CompletionTests
             waiter.ResumeOn = ContinuationThread.EventLoop;
             WhenCompleted(waiter.CreateTask(), () =>
             {
-                if (Environment.CurrentManagedThreadId == loopThread && ++here == 2)
+                if (Environment.CurrentManagedThreadId == loopThread)
                 {
-                    // It breaks its promise to be quick, but the others must not have to wait for the next iteration.
-                    long startedTicks = Stopwatch.GetTimestamp();
-                    SpinWait.SpinUntil(() => Stopwatch.GetElapsedTime(startedTicks).TotalMilliseconds > CompletionBatch.MaxInlineMs);
+                    here++;
                 }
 
                 left.Signal();
@@ -82,8 +80,8 @@ public sealed class CompletionTests
         _batch.Dispatch();
 
         Assert.True(left.Wait(TimeSpan.FromSeconds(20)));
-        Assert.InRange(here, 1, 2);
-        Assert.Equal(1, _batch.WorkItemCount);
+        Assert.Equal(inline, here);
+        Assert.Equal(workItems, _batch.WorkItemCount);
     }
 
     [Fact]

@@ -331,6 +331,15 @@ public sealed class LeadershipPolicyTests
             Prefer(preferred);
         }
 
+        // A sudden delay begins with a silence. After a false alarm, the followers leave that to the policy.
+        foreach (TestMember follower in _cluster.Members.Skip(1))
+        {
+            _cluster.Run(200);
+            _cluster.Cut(_cluster[1], follower);
+            _cluster.Run(300);
+            _cluster.Heal();
+        }
+
         _cluster.Run(10 * Second);
         _firstTerm = _cluster.HighestTerm;
     }

@@ -1,9 +1,9 @@
-namespace RaftStore.Integration.Hostile;
+namespace RaftStore.Integration;
 
 /// <summary>A cgroup as a container has: a memory limit, no swap, and an equal share of the CPU. Dispose of it after its processes have ended.</summary>
 /// <remarks>Without its own share, each thread competes alone with all threads of the other nodes and of the attackers. A garbage collection runs on one
 /// thread, so on two cores it would take ten times as long.</remarks>
-internal sealed class MemoryCgroup : IDisposable
+internal sealed class Cgroup : IDisposable
 {
     private const string Mount = "/sys/fs/cgroup";
 
@@ -21,9 +21,9 @@ internal sealed class MemoryCgroup : IDisposable
     public long Kills => Read(IsV2 ? "memory.events" : "memory.oom_control", "oom_kill");
 
     /// <summary>Makes a cgroup, or skips the test with the reason.</summary>
-    public static MemoryCgroup Create(long limitBytes)
+    public static Cgroup Create(long limitBytes)
     {
-        MemoryCgroup group = new();
+        Cgroup group = new();
         try
         {
             foreach (string controller in IsV2 ? ["memory"] : (string[])["memory", "cpu"])
@@ -45,6 +45,9 @@ internal sealed class MemoryCgroup : IDisposable
 
         return group;
     }
+
+    /// <summary>Limits the CPU time in each of the kernel's periods of 100 ms, as Kubernetes does.</summary>
+    public void LimitCpu(int millicores) => File.WriteAllText(Path.Combine(_paths[^1], IsV2 ? "cpu.max" : "cpu.cfs_quota_us"), $"{millicores * 100}");
 
     public void Dispose() => _paths.ForEach(Directory.Delete);
 

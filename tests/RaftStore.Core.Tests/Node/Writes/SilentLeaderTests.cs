@@ -1,0 +1,177 @@
+using RaftStore.Node.Codec;
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Tests.Writes;
+
+/// <summary>A leader that stops without closing its connections (ADR 59). All times are virtual.</summary>
+public sealed class SilentLeaderTests
+{
+    private const int ShortestMs = 250;
+    private const int ElectionTimeoutMs = 1000;
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(4)]
+    [InlineData(5)]
+    [InlineData(7)]
+    public void Leaders_FreezeOneAfterAnother_ForwardedRequestsSucceedWithin300Ms(int size)
+    {
+        TestCluster cluster = Start(size);
+        for (int round = 1; round <= 4; round++)
+        {
+            TestNode leader = cluster.Leader;
+            IReadOnlyList<TestNode> followers = cluster.Followers;
+            long term = leader.Status.Term;
+            leader.IsPaused = true;
+            ValueTask<WriteOutcome>[] writes = [.. followers.Select(node => cluster.Write(node, $"{round} from {node.Id}", "v"))];
+            ValueTask<RefusalReason>[] reads = [.. followers.Select(cluster.Read)];
+
+            cluster.Run(300);
+
+            Assert.All(writes, write => Assert.Equal(1, TestCluster.Result(write).Result.Version));
+            Assert.All(reads, read => Assert.Equal(RefusalReason.None, TestCluster.Result(read)));
+            cluster.Run(ElectionTimeoutMs);
+            leader.IsPaused = false;
+            cluster.Run(3000);
+            Assert.All(cluster.Nodes, node => Assert.Equal(term + 1, node.Status.Term));
+        }
+    }
+
+    [Fact]
+    public void Transfer_ForwardedToAFrozenLeader_EndsWithTheElection()
+    {
+        TestCluster cluster = Start(3);
+        IReadOnlyList<TestNode> followers = cluster.Followers;
+        cluster.Leader.IsPaused = true;
+        NodeId[] targets = [NodeId.None, followers[0].Id, followers[1].Id];
+        ValueTask<AdminOutcome>[] transfers = [.. targets.Select(target => followers[0].Replica.TransferLeadershipAsync(target, cluster.NowMs + 5000))];
+
+        cluster.Run(300);
+
+        Assert.Equal([AdminResult.Done, AdminResult.Done, AdminResult.TransferFailed], transfers.Select(transfer => TestCluster.Result(transfer).Result));
+    }
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(5)]
+    public void Leaders_PauseEveryFewSeconds_CostOneElectionAndTheTimeoutShrinksAfterwards(int size)
+    {
+        TestCluster cluster = Start(size);
+        long term = cluster.Leader.Status.Term;
+
+        for (int i = 0; i < 140; i++)
+        {
+            Pause(cluster, 400, [cluster.Leader]);
+            cluster.Run(4610);
+        }
+
+        Assert.Equal(term + 1, cluster.Leader.Status.Term);
+        Assert.All(cluster.Followers, node => Assert.Equal(ElectionTimeoutMs, node.Status.SilenceTimeoutMs));
+        cluster.Run(320_000);
+        Assert.All(cluster.Followers, node => Assert.InRange(node.Status.SilenceTimeoutMs, 700, 750));
+        cluster.Run(320_000);
+        Assert.All(cluster.Nodes, node => Assert.Equal(ShortestMs, node.Status.SilenceTimeoutMs));
+    }
+
+    [Fact]
+    public void Leader_PausesLongerEachTime_IsNeverSuspected()
+    {
+        TestCluster cluster = Start(3);
+
+        foreach (int pauseMs in (int[])[200, 350, 800])
+        {
+            cluster.Commit(cluster.Leader, "a", "1");
+            Pause(cluster, pauseMs, [cluster.Leader]);
+            cluster.Run(1000);
+        }
+
+        Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Replica.Counters.LeaderFailures));
+    }
+
+    [Fact]
+    public void Nodes_PauseTogetherAndTheLeaderWakesLast_KeepTheirLeader()
+    {
+        TestCluster cluster = Start(3);
+        TestNode leader = cluster.Leader;
+        IReadOnlyList<TestNode> followers = cluster.Followers;
+
+        leader.IsPaused = true;
+        Pause(cluster, 600, followers);
+        Pause(cluster, 50, [leader]);
+        cluster.Run(1000);
+
+        Assert.All(followers, node => Assert.Equal(0, node.Replica.Counters.LeaderFailures));
+    }
+
+    [Fact]
+    public void Leader_RespondsOnlyToProbes_IsNotSuspected()
+    {
+        TestCluster cluster = Start(3);
+        TestNode leader = cluster.Leader;
+
+        cluster.Filter = (from, _, _, frame) => from != leader.Id || frame[12] == (byte)FrameKind.RoundTripResponse;
+        cluster.Run(800);
+
+        Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Replica.Counters.LeaderFailures));
+    }
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(5)]
+    public void Leader_SilentForAMinority_StaysAndIsNotCountedAsNew(int size)
+    {
+        TestCluster cluster = Start(size);
+        TestNode leader = cluster.Leader;
+        TestNode[] minority = [.. cluster.Followers.Take(size / 2)];
+
+        cluster.Filter = (from, to, _, _) => from != leader.Id || !minority.Any(node => node.Id == to);
+        cluster.Run(3000);
+        cluster.Filter = null;
+        cluster.Run(1000);
+
+        Assert.All(minority, node => Assert.Equal(1, node.Replica.Counters.LeaderFailures));
+        Assert.All(cluster.Nodes, node => Assert.Equal((leader.Id, 1L), (node.Status.Leader, node.Replica.Counters.LeadersSeen)));
+    }
+
+    [Theory]
+    [InlineData(10, 1000, 0, ShortestMs)]
+    [InlineData(200, 1000, 0, 500)]
+    [InlineData(100, 4000, 0, 1000)]
+    [InlineData(30, 150, 0, 150)]
+    [InlineData(100, 1000, 100, 650)]
+    public void Timeout_OfACalmCluster_FollowsItsSettingsAndRoundTrips(int heartbeatMs, int electionMs, int delayMs, int expectedMs)
+    {
+        RaftOptions options = new()
+        {
+            Id = new NodeId(1),
+            Seed = 1,
+            HeartbeatIntervalMs = heartbeatMs,
+            MinElectionTimeoutMs = electionMs,
+            MaxElectionTimeoutMs = 2 * electionMs,
+        };
+        Raft.Tests.Cluster.InMemoryCluster cluster = new(3, seed: 1, options) { MeasuresRoundTrips = true, ExtraDelayMs = _ => delayMs };
+
+        cluster.WaitForLeader();
+        cluster.Run(3000);
+
+        Assert.All(cluster.Members, member => Assert.InRange(member.Raft!.SilenceTimeoutMs, expectedMs, expectedMs + 20));
+    }
+
+    private static TestCluster Start(int size)
+    {
+        TestCluster cluster = new(size);
+        cluster.Nodes.ForEach(node => node.MaxSleepMs = 250);
+        cluster.RunUntilLeader();
+        cluster.Run(1000);
+        return cluster;
+    }
+
+    private static void Pause(TestCluster cluster, int pauseMs, IReadOnlyList<TestNode> nodes)
+    {
+        List<TestNode> paused = [.. nodes];
+        paused.ForEach(node => node.IsPaused = true);
+        cluster.Run(pauseMs);
+        paused.ForEach(node => node.IsPaused = false);
+    }
+}
