@@ -64,9 +64,6 @@ public sealed class NodeCounters
     /// <summary>The number of terms in which the node has known a leader.</summary>
     public long LeadersSeen { get; internal set; }
 
-    /// <inheritdoc cref="RaftNode.LeaderFailures"/>
-    public long LeaderFailures { get; internal set; }
-
     /// <summary>Snapshots written.</summary>
     public long SnapshotsTaken { get; internal set; }
 

@@ -111,6 +111,9 @@ public sealed record NodeStatus
     /// <inheritdoc cref="RaftNode.SilenceTimeoutMs"/>
     public long SilenceTimeoutMs { get; init; }
 
+    /// <inheritdoc cref="RaftNode.LeaderFailures"/>
+    public long LeaderFailures { get; init; }
+
     /// <summary>False while the disk is full: the log cannot grow, or a snapshot would not fit.</summary>
     public required bool HasLogSpace { get; init; }
 

@@ -38,6 +38,10 @@ internal static partial class NodeLog
     [LoggerMessage(2300, LogLevel.Information, "{Role} in term {Term} (commit index {CommitIndex}, durable index {DurableIndex})")]
     public static partial void RoleChanged(ILogger log, RaftRole role, long term, long commitIndex, long durableIndex);
 
+    [LoggerMessage(2322, LogLevel.Information,
+        "This node gave up its leader, which was down or silent. It now accepts a silence of {TimeoutMs} ms (term {Term}, applied index {AppliedIndex})")]
+    public static partial void LeaderGivenUp(ILogger log, long timeoutMs, long term, long appliedIndex);
+
     [LoggerMessage(2321, LogLevel.Information, "This node no longer leads: {Why} (term {Term}, applied index {AppliedIndex})")]
     public static partial void SteppedDown(ILogger log, string why, long term, long appliedIndex);
 

@@ -126,6 +126,11 @@ internal sealed class StatusLogger
             Timeline.Add(new TimelineEvent("stepped-down", before.Term, now.Id, _name, TextOf(now.StepDownReason)));
         }
 
+        if (now.LeaderFailures > before.LeaderFailures)
+        {
+            NodeLog.LeaderGivenUp(_log, now.SilenceTimeoutMs, before.Term, now.AppliedIndex);
+        }
+
         if (now.Role != before.Role || (now.Role != RaftRole.Follower && now.Term != before.Term))
         {
             NodeLog.RoleChanged(_log, now.Role, now.Term, now.CommitIndex, now.DurableIndex);

@@ -252,7 +252,7 @@ internal sealed class InputQueue(NodeOptions options)
         return false;
     }
 
-    /// <summary>Pushes a read unless the stack is empty. The first read was admitted under the lock, so the loop will take the stack even if it stops.</summary>
+    /// <summary>Pushes a read unless the stack is empty. The first read was admitted under the lock, so even a stopping loop takes the stack.</summary>
     private bool TryJoinReads(ReadWaiter read)
     {
         if (IsClosed || !TryCountWaiters(1))

@@ -106,6 +106,7 @@ internal sealed class StatusPublisher
             Transfers = _transfers,
             QuorumRoundTripMs = core.QuorumRoundTripMs,
             SilenceTimeoutMs = core.SilenceTimeoutMs,
+            LeaderFailures = core.LeaderFailures,
             HasLogSpace = _log.HasSpace,
             DiskShortage = _log.Shortage,
             HasDiskAlarm = HasDiskAlarm(),
@@ -137,7 +138,6 @@ internal sealed class StatusPublisher
     private void Count()
     {
         RaftNode core = _context.Core;
-        _context.Counters.LeaderFailures = core.LeaderFailures;
         if (core.Leader != _leader)
         {
             _leader = core.Leader;

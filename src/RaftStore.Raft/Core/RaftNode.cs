@@ -61,7 +61,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        _state.LeaderSilence.Heard(message.From);
+        _state.LeaderSilence.Heard(message);
         switch (message)
         {
             case RoundTripProbe probe:

@@ -11,6 +11,7 @@ internal sealed class DurabilityTracker(long durableIndex)
     private long _lastToken;
     private long _lastCompleted;
     private long _lastCompletedMs;
+    private long _lastSyncMs;
 
     /// <summary>The last entry that is durable here and has not been replaced since.</summary>
     public long DurableIndex { get; private set; } = durableIndex;
@@ -26,6 +27,9 @@ internal sealed class DurabilityTracker(long durableIndex)
 
     /// <summary>When the current wait for the disk began, in monotonic milliseconds; -1 if no request is outstanding.</summary>
     public long StalledSinceMs => _outstanding.Count == 0 ? -1 : Math.Max(_outstanding[0].RequestedMs, _lastCompletedMs);
+
+    /// <summary>The shorter of the last two waits for the disk, in milliseconds and as exact as a tick. One slow sync does not make a slow disk.</summary>
+    public long SyncMs { get; private set; }
 
     /// <summary>Records that a request went to the disk. Once the request is done, the log on disk ends at <paramref name="lastIndex"/>.</summary>
     public PersistToken Requested(long lastIndex, bool withHardState, long nowMs)
@@ -53,8 +57,15 @@ internal sealed class DurabilityTracker(long durableIndex)
             done++;
         }
 
+        if (done > 0)
+        {
+            long syncMs = nowMs - StalledSinceMs;
+            SyncMs = Math.Min(_lastSyncMs, syncMs);
+            _lastSyncMs = syncMs;
+            _lastCompletedMs = nowMs;
+        }
+
         _outstanding.RemoveRange(0, done);
-        _lastCompletedMs = done > 0 ? nowMs : _lastCompletedMs;
         _lastCompleted = Math.Max(_lastCompleted, token.Value);
     }
 

@@ -1,7 +1,9 @@
+using RaftStore.Raft.Protocol;
+
 namespace RaftStore.Raft.State;
 
 /// <summary>Decides when a follower gives up a leader that sends nothing (ADR 59). When a heartbeat is overdue, the follower probes the leader. The time for a
-/// response follows the round trips and the pauses that this node has seen.</summary>
+/// response follows the round trips, syncs and pauses that this node has seen.</summary>
 /// <remarks>The time runs from the probe, and not from the last message. So a pause of this node is not mistaken for one of its leader.</remarks>
 internal sealed class LeaderSilenceTimer(CoreState state)
 {
@@ -47,7 +49,8 @@ internal sealed class LeaderSilenceTimer(CoreState state)
 
     private long OverdueMs => IntervalMs * 3 / 2;
 
-    private long ProbeTimeoutMs => IntervalMs + (2 * state.RoundTrips.AtLeastMs) + MarginMs;
+    // An election takes round trips and syncs. The more a false alarm would cost, the longer it pays to wait.
+    private long ProbeTimeoutMs => IntervalMs + (2 * (state.RoundTrips.AtLeastMs + state.Durability.SyncMs)) + MarginMs;
 
     // The margin shrinks at a steady rate, so that the largest one lasts as long as other leadership trouble is remembered.
     private long MarginMs => Math.Max(0, _marginEndMs - state.NowMs) * ElectionTimeoutMs / LeadershipBackoff.MemoryMs;
@@ -61,8 +64,15 @@ internal sealed class LeaderSilenceTimer(CoreState state)
     }
 
     /// <summary>Records a message of any kind and term. A silence of a whole election timeout was a real failure, and says nothing about pauses.</summary>
-    public void Heard(NodeId sender)
+    public void Heard(Message message)
     {
+        // A former leader that receives nothing keeps sending these.
+        if (message is RoundTripProbe or PreVoteRequest)
+        {
+            return;
+        }
+
+        NodeId sender = message.From;
         if (sender == _givenUp && state.NowMs < _falseAlarmUntilMs)
         {
             RaiseMargin(ElectionTimeoutMs);
@@ -73,17 +83,16 @@ internal sealed class LeaderSilenceTimer(CoreState state)
             return;
         }
 
-        long silenceMs = state.NowMs - _heardMs;
-        if (_probedMs is not null && silenceMs < ElectionTimeoutMs)
+        if (_probedMs is { } probedMs && state.NowMs - _heardMs < ElectionTimeoutMs)
         {
-            RaiseMargin(LatenessFactor * (silenceMs - OverdueMs));
+            RaiseMargin(LatenessFactor * (state.NowMs - probedMs));
         }
 
         Restart(sender);
     }
 
     /// <summary>Probes the leader if it is overdue. Call this only while following it.</summary>
-    /// <returns>True if the leader has not responded in time.</returns>
+    /// <returns>True if the leader is to be given up.</returns>
     public bool Tick()
     {
         if (state.NowMs < DueMs)
@@ -95,6 +104,11 @@ internal sealed class LeaderSilenceTimer(CoreState state)
         {
             _probedMs = state.NowMs;
             state.RoundTrips.Probe(_leader);
+            return false;
+        }
+
+        if (!state.Evidence.IsConclusive(_leader))
+        {
             return false;
         }
 

@@ -76,7 +76,7 @@ internal sealed class ServerMetrics(
         Member("raftstore_raft_campaigns_total", "Elections that this node started.", () => node.Counters.Campaigns);
         Member("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () => node.Counters.LeaderChanges);
         Member("raftstore_raft_leader_failures_total", "How often the node gave up its leader early, because it was down or silent.",
-            () => node.Counters.LeaderFailures);
+            () => node.Status.LeaderFailures);
         Member("raftstore_raft_leaders_seen_total", "How often the node found a new leader.", () => node.Counters.LeadersSeen);
         Member("raftstore_raft_transfers_total", "Leadership transfers that this node started, by `reason`: transfer, no-capacity, slow-links or priority.",
             "reason", () => TransferAttempt.Reasons.Select(

@@ -243,6 +243,29 @@ public sealed class ClientPipeWriterTests
         Assert.Equal(responses, wire.ToArray());
     }
 
+    [Fact]
+    public async Task Responses_ReadyDuringAWrite_ShareTheNextWrite()
+    {
+        // A write to this socket ends only when its bytes are read.
+        Pipe socket = new(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
+        CountingStream wire = new(socket.Writer);
+        DefaultConnectionContext connection = new() { Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)) };
+        ClientPipeWriter.Attach(connection, _unread, Client.NoLimits, new ActiveClientCounter(), NullLogger.Instance);
+        connection.Features.Get<ClientPipeWriter>()!.Memory.AddUnsentResponses(20);
+
+        await CoalescingWriter.ServeAsync(connection, async coalescing =>
+        {
+            for (int i = 0; i < 20; i++)
+            {
+                await coalescing.Transport.Output.WriteAsync(new byte[100]).AsTask().WaitAsync(Eventually.Deadline);
+            }
+
+            await socket.Reader.AsStream().ReadExactlyAsync(new byte[2000]);
+        });
+
+        Assert.InRange(wire.Writes, 1, 2);
+    }
+
     /// <summary>Counts calls. With a <paramref name="next"/> writer, it passes on and flushes each write, as TLS does with a record.</summary>
     private sealed class CountingStream(PipeWriter? next = null) : MemoryStream
     {

@@ -4,7 +4,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Freezes leaders, which must be replaced before any election timeout. Then it pauses them briefly, which may cost only one election (ADR 59).</summary>
+/// <summary>Freezes leaders, which must be replaced before any election timeout. Brief pauses may then cost only one election (ADR 59).</summary>
 internal sealed class SilentLeaderFault(SimulatedWorld world)
 {
     /// <summary>No election timeout has passed by then, even if the last heartbeat came before the freeze.</summary>

@@ -153,9 +153,9 @@ internal sealed class ClusterScenario
         _world.Coverage.Hit("frame waited for a narrow link", counts.Queued);
         _world.Coverage.Hit("frame refused by a full queue", counts.Refused);
         _world.Coverage.Hit("frame overtook one of an older connection", counts.Overtook);
+        _world.Coverage.Hit("leader given up on evidence", _world.Machines.Sum(machine => machine.Replica?.Core.LeaderFailures ?? 0));
         foreach (NodeCounters counters in _world.Machines.Where(machine => machine.IsUp).Select(machine => machine.Replica!.Counters))
         {
-            _world.Coverage.Hit("leader given up on evidence", counters.LeaderFailures);
             _world.Coverage.Hit("forwarded write missing from the log and retried", counters.ForwardedWritesRetried);
         }
     }

@@ -59,6 +59,10 @@ internal sealed class UnaryGrpcHandler(EtcdInterceptor interceptor, MessageMemor
             // The stream is reset. A status would make the client log in and repeat a write that was applied.
             request.Problem = Authorizer.Refuse(denied.IsAuthenticated);
         }
+        catch (ObjectDisposedException) when (aborted.IsCancellationRequested)
+        {
+            // The client has left, and the server has stopped and freed its buffers since.
+        }
         catch (Exception failure)
         {
             bool isLate = deadline is { IsCancellationRequested: true } && !aborted.IsCancellationRequested;

@@ -22,7 +22,7 @@ public sealed class FailoverTests
 
         Assert.All(writes, write => Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(TestCluster.Result(write))));
         Assert.All(reads, read => Assert.Equal(RefusalReason.None, TestCluster.Result(read)));
-        Assert.All(followers, node => Assert.Equal((1L, 1L), (node.Replica.Counters.LeaderFailures, node.Replica.Counters.ForwardedWritesRetried)));
+        Assert.All(followers, node => Assert.Equal((1L, 1L), (node.Status.LeaderFailures, node.Replica.Counters.ForwardedWritesRetried)));
     }
 
     [Theory]

@@ -86,7 +86,7 @@ public sealed class SilentLeaderTests
             cluster.Run(1000);
         }
 
-        Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Replica.Counters.LeaderFailures));
+        Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Status.LeaderFailures));
     }
 
     [Fact]
@@ -101,7 +101,42 @@ public sealed class SilentLeaderTests
         Pause(cluster, 50, [leader]);
         cluster.Run(1000);
 
-        Assert.All(followers, node => Assert.Equal(0, node.Replica.Counters.LeaderFailures));
+        Assert.All(followers, node => Assert.Equal(0, node.Status.LeaderFailures));
+    }
+
+    [Fact]
+    public void Timeout_FollowerPausesAndThenTheLeaderGoesDeaf_StaysShort()
+    {
+        TestCluster cluster = Start(3);
+        TestNode leader = cluster.Leader;
+        IReadOnlyList<TestNode> followers = cluster.Followers;
+
+        Pause(cluster, 400, [followers[0]]);
+        cluster.Run(1000);
+        cluster.Filter = (_, to, _, _) => to != leader.Id;
+        cluster.Run(ElectionTimeoutMs + 300);
+        Assert.NotEqual(leader, cluster.Leader);
+        cluster.Run(3000);
+
+        Assert.All(followers, node => Assert.Equal(ShortestMs, node.Status.SilenceTimeoutMs));
+    }
+
+    [Fact]
+    public void Leader_PausesWhileSyncsAreSlow_IsNotSuspected()
+    {
+        TestCluster cluster = Start(3);
+        for (int i = 0; i < 2; i++)
+        {
+            cluster.Nodes.ForEach(node => node.IsDiskStalled = true);
+            ValueTask<WriteOutcome> write = cluster.Write(cluster.Leader, "a", "1");
+            cluster.Run(200);
+            cluster.Nodes.ForEach(node => node.IsDiskStalled = false);
+            cluster.Await(write);
+        }
+
+        Pause(cluster, 400, [cluster.Leader]);
+
+        Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Status.LeaderFailures));
     }
 
     [Fact]
@@ -113,7 +148,7 @@ public sealed class SilentLeaderTests
         cluster.Filter = (from, _, _, frame) => from != leader.Id || frame[12] == (byte)FrameKind.RoundTripResponse;
         cluster.Run(800);
 
-        Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Replica.Counters.LeaderFailures));
+        Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Status.LeaderFailures));
     }
 
     [Theory]
@@ -130,7 +165,7 @@ public sealed class SilentLeaderTests
         cluster.Filter = null;
         cluster.Run(1000);
 
-        Assert.All(minority, node => Assert.Equal(1, node.Replica.Counters.LeaderFailures));
+        Assert.All(minority, node => Assert.Equal(1, node.Status.LeaderFailures));
         Assert.All(cluster.Nodes, node => Assert.Equal((leader.Id, 1L), (node.Status.Leader, node.Replica.Counters.LeadersSeen)));
     }
 
@@ -155,7 +190,7 @@ public sealed class SilentLeaderTests
         cluster.WaitForLeader();
         cluster.Run(3000);
 
-        Assert.All(cluster.Members, member => Assert.InRange(member.Raft!.SilenceTimeoutMs, expectedMs, expectedMs + 20));
+        Assert.All(cluster.Members, member => Assert.InRange(member.Raft!.SilenceTimeoutMs, expectedMs, expectedMs + 40));
     }
 
     private static TestCluster Start(int size)
