@@ -315,6 +315,9 @@ public sealed partial class RaftNode
                 // Accept a leadership transfer only from the leader that this node follows.
                 _state.DroppedMessages++;
                 return;
+            case AppendEntries or Heartbeat or Protocol.InstallSnapshot when _role.LeaderId.IsNone && _state.Evidence.ExpectsVoteRequest:
+                // The suspect is back, but the candidate's term will depose it. If this node followed it again, the candidate would lose too.
+                return;
             case AppendEntries or Heartbeat or Protocol.InstallSnapshot or TimeoutNow:
                 // Only the leader of the term sends these messages, so a candidate becomes a follower (Figure 2, rules for candidates).
                 if (_role is PreCandidate or Candidate)

@@ -6,7 +6,7 @@ namespace RaftStore.Raft.Roles;
 /// <summary>Decides how a node votes. All roles use the same voting rules, but each role decides for itself whether it is in contact with a leader.</summary>
 internal static class VoteRules
 {
-    /// <summary>Responds to a pre-vote (thesis §9.6). A pre-vote changes no state, not even the time of the last contact with a
+    /// <summary>Responds to a pre-vote (thesis §9.6). A pre-vote changes neither the term, nor the vote, nor the time of the last contact with a
     /// leader.</summary>
     /// <param name="mayGrant">False if a real vote request would be rejected: there is a leader, or the candidate's term is not acceptable.</param>
     /// <returns>True if the pre-vote was granted.</returns>
@@ -16,6 +16,11 @@ internal static class VoteRules
             || (request.Term == state.Term && (state.HardState.VotedFor.IsNone || state.HardState.VotedFor == request.From));
         bool granted = couldVote && mayGrant && request.LastLog.IsAtLeastAsUpToDateAs(state.Log.Last);
         state.Output.Send(new PreVoteResponse(state.Id, request.From, granted ? request.Term : state.Term, granted));
+        if (granted)
+        {
+            state.Evidence.PreVoteGranted(request.From);
+        }
+
         return granted;
     }
 

@@ -14,10 +14,17 @@ internal sealed class LeaderFailureDetector(CoreState state)
     private readonly List<(NodeId Voter, long AtMs)> _disconnects = [];
     private (NodeId Leader, long Term, long AtMs) _suspected;
 
+    // The last pre-vote that this node has granted since it accused its leader.
+    private (NodeId Candidate, long AtMs)? _preVote;
+
     /// <summary>This term's leader if it is suspected to be down, or none. A leader is no longer a suspect once the minimum election timeout has passed since
     /// it was accused.</summary>
     public NodeId Suspect
         => _suspected.Term == state.Term && state.NowMs - _suspected.AtMs < state.Options.MinElectionTimeoutMs ? _suspected.Leader : NodeId.None;
+
+    /// <summary>True if the candidate that got this node's pre-vote against the suspect may be syncing its new term. It responds to no probe meanwhile, and
+    /// then asks for votes first. So a response to a later probe shows that it has not won the pre-vote.</summary>
+    public bool ExpectsVoteRequest => !Suspect.IsNone && _preVote is { } granted && !state.RoundTrips.HasRespondedSince(granted.Candidate, granted.AtMs);
 
     /// <summary>How many times this node has accused a leader.</summary>
     public long Accusations { get; private set; }
@@ -36,8 +43,12 @@ internal sealed class LeaderFailureDetector(CoreState state)
     public void Accuse(NodeId leader)
     {
         _suspected = (leader, state.Term, state.NowMs);
+        _preVote = null;
         Accusations++;
     }
+
+    /// <summary>Records a pre-vote; see <see cref="ExpectsVoteRequest"/>.</summary>
+    public void PreVoteGranted(NodeId candidate) => _preVote = (candidate, state.NowMs);
 
     /// <summary>True if the voters that are still connected form a quorum without the leader. If many voters disconnect at the same time as the leader, the
     /// fault is probably in a proxy or in the network, and the leader may be healthy.</summary>

@@ -88,6 +88,9 @@ internal sealed class RoundTripMonitor(CoreState state)
     /// <summary>Records that the given voter lost leadership without transferring it.</summary>
     public void LeaderFailed(NodeId leader) => Find(leader)?.Backoff.SteppedDown(StepDownReason.NewerTerm);
 
+    /// <summary>True if the voter has responded to a probe that was sent after the given time.</summary>
+    public bool HasRespondedSince(NodeId voter, long timeMs) => Find(voter)?.StampMs > timeMs;
+
     /// <summary>Sends a probe. Only voters do that.</summary>
     public void Probe(NodeId member)
     {

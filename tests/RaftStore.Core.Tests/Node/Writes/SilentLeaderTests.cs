@@ -139,6 +139,45 @@ public sealed class SilentLeaderTests
         Assert.All(cluster.Nodes, node => Assert.Equal(0, node.Status.LeaderFailures));
     }
 
+    [Theory]
+    [InlineData(3)]
+    [InlineData(5)]
+    public void Leader_WakesWhileTheCandidateSyncs_DoesNotSpoilTheElection(int size)
+    {
+        TestCluster cluster = Start(size);
+        TestNode leader = cluster.Leader;
+        TestNode candidate = cluster.Followers[0];
+        long term = leader.Status.Term;
+
+        candidate.IsDiskStalled = true;
+        Pause(cluster, 300, [leader]);
+        ValueTask<WriteOutcome> write = cluster.Write(leader, "a", "1");
+        cluster.Run(400);
+        candidate.IsDiskStalled = false;
+        cluster.Run(50);
+
+        Assert.All(cluster.Nodes, node => Assert.Equal((candidate.Id, term + 1), (node.Status.Leader, node.Status.Term)));
+        Assert.Equal(1, cluster.Await(write).Result.Version);
+    }
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(5)]
+    public void Leader_WakesBeforeThePreVotesArrive_IsSoonFollowedAgain(int size)
+    {
+        TestCluster cluster = Start(size);
+        TestNode leader = cluster.Leader;
+
+        cluster.Filter = (_, _, _, frame) => frame[12] != (byte)FrameKind.PreVoteResponse;
+        Pause(cluster, 300, [leader]);
+        ValueTask<WriteOutcome> write = cluster.Write(leader, "a", "1");
+        cluster.Run(400);
+
+        Assert.All(cluster.Nodes, node => Assert.Equal(leader.Id, node.Status.Leader));
+        Assert.Equal(1, cluster.Await(write).Result.Version);
+        Assert.All(cluster.Nodes, node => Assert.Equal(1, node.Replica.Counters.LeadersSeen));
+    }
+
     [Fact]
     public void Leader_RespondsOnlyToProbes_IsNotSuspected()
     {
