@@ -14,6 +14,9 @@ internal static class Failover
 
     private static readonly TimeSpan MaxGap = TimeSpan.FromMinutes(1);
 
+    /// <summary>A leader that is back within the election timeout counts as a false alarm, and not as a lost machine (ADR 59).</summary>
+    private static readonly TimeSpan Downtime = TimeSpan.FromSeconds(1);
+
     /// <param name="signal"><c>KILL</c> for a crash, or <c>STOP</c> for a machine that falls silent.</param>
     /// <param name="calm">How long the cluster runs before each fault.</param>
     public static async Task<Dictionary<Metric, double>> MeasureAsync(Cluster cluster, string signal, TimeSpan calm)
@@ -28,6 +31,7 @@ internal static class Failover
             await cluster.SignalLeaderAsync(signal);
             await PutThroughFollowersAsync(cluster);
             gapsMs.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
+            await Task.Delay(Downtime);
             await cluster.RestartLeaderAsync();
         }
 
