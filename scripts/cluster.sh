@@ -28,7 +28,7 @@
 #   logs I [-f]        shows the end of its log; -f follows it
 #   wipe               stops every node and deletes the cluster's data and logs
 #
-# I is a number (1), a name (n1), or "leader". For a second cluster, set
+# I is a number (1), a name (n1), an id, or "leader". For a second cluster, set
 # BASE_PORT (7400) and DATA_DIR (.cluster): node I serves clients on BASE_PORT+I
 # and peers on BASE_PORT+100+I. RAFTSTORE=PATH runs another build of the server.
 # The script only stops processes that it started.

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Records a data directory, a snapshot and a backup target as golden test data.
-# Every build of the same rules version must open them with the same keys,
-# revisions and state hashes. Run it after raising the rules version.
+# Every later build must open them with the same keys, revisions and state
+# hashes. Run it after raising the rules version.
 #
 #   scripts/golden.sh
 #
-# It replaces the archive in tests/RaftStore.Server.Tests/Cluster/Golden, and
+# It adds an archive to tests/RaftStore.Server.Tests/Cluster/Golden, and
 # needs curl and openssl. It refuses to record a version twice. PORT=N uses the
 # ports N and N+1; the default is 7490.
 set -euo pipefail
@@ -139,6 +139,12 @@ round() {
   call "former$1" POST "/v1/revert?prefix=ada/undo/" '{"to":"'"$revision"'"}'
   call root DELETE "/v1/auth/users/former$1"
 
+  # An undo that leaves a later key, and is refused the second time. Then a revert of one key.
+  revision=$(call ada DELETE "/v1/kv?prefix=ada/undo/$1/o" | field revision)
+  call ada PUT "/v1/kv/ada/undo/$1/older" value
+  call ada POST '/v1/revert#[1-2]' '{"undo":'"$revision"'}'
+  call ada POST "/v1/revert?key=ada/undo/$1/old" '{"to":"'"$revision"'"}'
+
   call root PATCH /v1/cluster/settings '{"historyAge":"'"$1"'000h"}'
   call root POST /v1/compact '{"revision":'"$(($(call root GET /v1/status | field revision) - 3))"'}'
   while [[ $(call root GET '/v1/kv/{ttl,renewed}/short') == *expires* ]]; do sleep 0.2; done
@@ -170,7 +176,6 @@ call root GET '/v1/kv?prefix=' >"$work/keys.json"
 call root GET /v1/status >"$work/status.json"
 curl -fsS -u root:secret -o "$work/backup.snap" "$url/v1/snapshot"
 stop
-rm -rf "${REPO:?}/$folder"
-mkdir "$REPO/$folder"
+mkdir -p "$REPO/$folder"
 tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$REPO/$archive" data keys.json status.json backup.snap target key
 say "Wrote $archive"

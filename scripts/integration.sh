@@ -4,6 +4,11 @@
 # A suite that fails does not stop the others, and a table of results comes last.
 #
 #   scripts/integration.sh [SUITE...]
+#   scripts/integration.sh --release
+#
+# --release checks a release, and publishes nothing. It builds every artifact,
+# and runs every suite on the programs from the Debian package. A skipped suite
+# counts as failed. It needs root, Debian 12, and several hours on two cores.
 #
 #   Release       scripts/package.sh builds a release into dist/
 #   Install       follows docs/install.md with the package in dist/, on three
@@ -20,7 +25,7 @@
 #                 needs the native build, so it runs only if named
 #   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
-#                 SEED=N and SEQUENCES=N choose them
+#                 SEED=N and SEQUENCES=N choose them. Follows docs/from-etcd.md
 #   Failover      leaders die or freeze, proxies restart, and links are reset
 #                 under CPU overload; OVERLOAD_SECONDS=N says for how long (60)
 #   Fleet         a node restarts under AGENTS=N (600) clients with mutual TLS,
@@ -42,6 +47,7 @@
 #   Monitoring    Prometheus scrapes a cluster, and runs our alerts and queries;
 #                 traces arrive over OTLP; HEALTHY_SECONDS=N (60) of healthy
 #                 load must raise no check
+#   Site          scripts/docs.sh builds the documentation into dist/site
 #   Stability     floods, CPU limits, distance, slow disks, snapshots and pauses
 #                 may each cost one election in STABILITY_SECONDS=N (600); needs
 #                 the native build and an hour, so it runs only if named
@@ -57,8 +63,8 @@
 # which needs micromamba, and etcd and Prometheus from Debian unstable; all go
 # into .build/tools. As root on Debian, apt-get installs the small tools.
 # A test whose program is still missing is skipped, and says so.
-# RAFTSTORE=PATH names the server that the tests start. Without it, the suites
-# that need the native build share one, which scripts/native.sh makes.
+# RAFTSTORE=PATH and KVCTL=PATH name the programs that the tests start. Otherwise
+# the suites that need the native build share one, which scripts/native.sh makes.
 # The reports (TRX) stay in .build/integration.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -86,6 +92,7 @@ Kubernetes    default  anyone  need_etcd need_kubernetes test_suite
 Monitoring    default  anyone  need_prometheus test_suite
 Packages      default  anyone  need_nuget_packages test_suite
 Pods          default  root    need_etcd need_pod_tools test_suite
+Site          default  anyone  build_site
 Stability     named    anyone  need_native test_suite
 Upgrade       default  anyone  need_next_version test_suite
 Vault         default  anyone  need_vault test_suite
@@ -197,6 +204,14 @@ build_release() {
   scripts/package.sh
 }
 
+build_site() { scripts/docs.sh; }
+
+# Makes the later suites test what users install.
+use_packaged_programs() {
+  dpkg-deb --extract dist/raftstore_*_"$(dpkg --print-architecture)".deb "$results/package"
+  export RAFTSTORE=$results/package/usr/bin/raftstore KVCTL=$results/package/usr/bin/kvctl
+}
+
 need_release() { [[ -f dist/SHA256SUMS ]] || die 1 "There is no release in dist/. The suite Release builds one."; }
 
 need_nuget_packages() {
@@ -282,6 +297,13 @@ add_row() { printf '%-13s %7s %7s %8s %8s  %s\n' "$@" >>"$results/table.txt"; }
 
 names=$(awk 'NF { printf " %s", $1 }' <<<"$SUITES")
 answer_help "$@"
+is_release=false
+if [[ $* == --release ]]; then
+  ((EUID == 0)) || die "$USAGE" "Checking a release needs root, for systemd, cgroups and network namespaces."
+  is_release=true
+  # shellcheck disable=SC2086 # One argument for each suite.
+  set -- $names
+fi
 for suite; do
   [[ "$names " == *" $suite "* ]] || die "$USAGE" "There is no suite '$suite'. There are:$names."
 done
@@ -300,9 +322,16 @@ project=tests/RaftStore.Integration
 with_build_lock dotnet_build "$project" -c Release >&2
 
 add_row suite passed failed skipped min:s result
-for suite in "${suites[@]}"; do run_suite "$suite"; done
+for suite in "${suites[@]}"; do
+  run_suite "$suite"
+  if $is_release && [[ $suite == Release ]]; then
+    [[ -f dist/SHA256SUMS ]] || break
+    use_packaged_programs
+  fi
+done
 
 echo
 for suite in "${suites[@]}"; do [[ ! -f $results/$suite.trx ]] || print_failed_tests "$results/$suite.trx"; done
 cat "$results/table.txt"
 if grep -q 'FAILED$' "$results/table.txt"; then exit 1; fi
+if $is_release && grep -q 'skipped: ' "$results/table.txt"; then exit 1; fi

@@ -5,19 +5,21 @@ using OxyPlot.Series;
 
 namespace RaftStore.VersusEtcd;
 
-/// <summary>Draws log-log plots: a colour for each store, a line style for each metric.</summary>
+/// <summary>Draws the plots, with one colour for each store.</summary>
 internal static class Plots
 {
+    private const string Font = "Helvetica, Arial, sans-serif";
+
     /// <summary>Okabe and Ito's blue and vermilion, which colour-blind readers can tell apart.</summary>
     private static readonly OxyColor[] Colors = [OxyColor.Parse("#0072B2"), OxyColor.Parse("#D55E00")];
 
     private static readonly LineStyle[] Styles = [LineStyle.Solid, LineStyle.Dash, LineStyle.Dot];
 
-    /// <summary>The plot as SVG; null if it would have no point.</summary>
+    /// <summary>A log-log plot as SVG, with a line style for each metric; null if it would have no point.</summary>
     public static string? Draw(Results results, Scenario scenario, string axis, string unit, Metric[] metrics)
     {
         // OxyPlot measures text as Helvetica. The spacing allows for a viewer's wider font.
-        PlotModel model = new() { Background = OxyColors.White, DefaultFont = "Helvetica, Arial, sans-serif", Padding = new(12) };
+        PlotModel model = new() { Background = OxyColors.White, DefaultFont = Font, Padding = new(12) };
         model.Legends.Add(new Legend
         {
             LegendPlacement = LegendPlacement.Outside,
@@ -52,6 +54,39 @@ internal static class Plots
         model.Axes.Add(Axis(AxisPosition.Bottom, axis, [.. all.Select(point => point.X)]));
         model.Axes.Add(Axis(AxisPosition.Left, unit, [.. all.Select(point => point.Y)]));
         return SvgExporter.ExportToString(model, width: 720, height: 360, isDocument: false) + "\n";
+    }
+
+    /// <summary>Bars as SVG. RaftStore's wins point right and its losses left, on one logarithmic scale.</summary>
+    /// <param name="rows">An advantage of 2 is twice as good as etcd.</param>
+    public static string DrawAdvantages((string Title, double Advantage)[] rows)
+    {
+        PlotModel model = new()
+        {
+            Title = "RaftStore compared with etcd, three nodes each",
+            TitleFontSize = 13,
+            Background = OxyColors.White,
+            DefaultFont = Font,
+            PlotAreaBorderThickness = new(0),
+            Padding = new(24, 4, 4, 4),
+        };
+        CategoryAxis titles = new() { Position = AxisPosition.Left, TickStyle = TickStyle.None, GapWidth = 0.4 };
+        foreach ((string title, double advantage) in rows.OrderBy(row => row.Advantage))
+        {
+            model.Series.Add(new BarSeries
+            {
+                Items = { new BarItem(Math.Log2(advantage), titles.Labels.Count) },
+                FillColor = Colors[advantage >= 1 ? 0 : 1],
+                LabelFormatString = Summary.Verdict(advantage),
+                LabelMargin = 4,
+            });
+            titles.Labels.Add(title);
+        }
+
+        // The longest bar leaves room for its label.
+        double extent = 1.7 * rows.Max(row => Math.Max(1, Math.Abs(Math.Log2(row.Advantage))));
+        model.Axes.Add(titles);
+        model.Axes.Add(new LinearAxis { Position = AxisPosition.Bottom, Minimum = -extent, Maximum = extent, IsAxisVisible = false });
+        return SvgExporter.ExportToString(model, width: 640, height: 40 + (19 * rows.Length), isDocument: false) + "\n";
     }
 
     // Whole decades, so that every axis has at least two labels. The margin keeps markers off the frame.

@@ -82,6 +82,7 @@ if (samples.Count > 0)
 {
     StoreInfo[] measured = [.. stores.Take(part == Part.Replicas ? 1 : stores.Length).Select(store => store.Info)];
     Report.Write(new(DateOnly.FromDateTime(DateTime.UtcNow), Machine(), settings, measured, samples, isComplete) { Part = part, Delays = delays }, output);
+    Summary.Write(output);
     Console.WriteLine($"The results are in {Path.Combine(output, Report.PageOf(part))}");
 }
 

@@ -27,7 +27,7 @@ items:
   - { name: Recipes, href: ../guide.md }
   - { name: Locks and elections, href: ../locks.md }
   - { name: See who changed what, href: ../history.md }
-  - { name: Undo a deleted prefix, href: ../undo.md }
+  - { name: Undo a mistake, href: ../undo.md }
   - { name: Import and export, href: ../import-export.md }
   - { name: Use etcd's clients, href: ../etcd.md }
   - name: Python, Go and JavaScript
@@ -89,6 +89,8 @@ items:
   - { name: .NET options and limits, href: ../reference/dotnet.md }
   - { name: etcd compatibility, href: ../reference/etcd.md }
   - { name: "Leaders, members and versions", href: ../reference/cluster.md }
+  - { name: "Certificates, issuers and data keys", href: ../reference/security.md }
+  - { name: Packages and the Helm chart, href: ../reference/deployment.md }
   - { name: Backups and restores, href: ../reference/backups.md }
   - { name: History and revert, href: ../reference/history.md }
   - { name: File formats, href: ../reference/import-export.md }

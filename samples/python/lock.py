@@ -3,6 +3,7 @@
 import http.client
 import json
 import os
+import socket
 import sys
 import threading
 import time
@@ -57,7 +58,8 @@ class Lock:
 
     def __enter__(self):
         self._deadline = time.monotonic() + self.ttl
-        claim = json.load(request("POST", f"/v1/locks/{self.name}", json.dumps({"ttl": f"{self.ttl}s", "detached": True})))
+        owner = f"{socket.gethostname()}:{os.getpid()}:{os.urandom(8).hex()}"  # unique, because equal owners share the lock
+        claim = json.load(request("POST", f"/v1/locks/{self.name}", json.dumps({"ttl": f"{self.ttl}s", "owner": owner, "detached": True})))
         self._lease, self.token = claim["lease"], claim["token"]
         self._released = threading.Event()
         threading.Thread(target=self._renew, daemon=True).start()

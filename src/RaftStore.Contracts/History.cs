@@ -54,10 +54,11 @@ public sealed record DiffResponse(long From, long To, IReadOnlyList<KeyDifferenc
 public sealed record KeyDifference(KvItem? Before = null, KvItem? After = null);
 
 /// <summary>The body of <c>POST /v1/revert</c>.</summary>
-/// <param name="To">The <see cref="Moment"/> to return to, as text.</param>
+/// <param name="To">The <see cref="Moment"/> to return to, as text. Give either this or <paramref name="Undo"/>.</param>
 /// <param name="UnchangedSince">The revert fails with 412 if the prefix has changed after this revision, apart from keys with a lease. Pass the revision of
 /// the preview.</param>
-public sealed record RevertRequest(string To, long? UnchangedSince = null);
+/// <param name="Undo">The one revision to take back. That fails with 412 if one of its keys has changed since.</param>
+public sealed record RevertRequest(string? To = null, long? UnchangedSince = null, long? Undo = null);
 
 /// <summary>What a revert would do (<c>GET /v1/revert</c>), or has done (<c>POST /v1/revert</c>).</summary>
 /// <param name="Revision">For a preview, the revision that it describes. For a revert, the store's revision afterwards; it advances by one if any key

@@ -9,8 +9,8 @@ public enum RulesVersion
     /// <summary>The log has not named its rules yet. The first command of every log is an <see cref="Commands.UpgradeRulesCommand"/>.</summary>
     None = 0,
 
-    /// <summary>The oldest version that this build supports.</summary>
-    Oldest = 15,
+    /// <summary>The version of 1.0.0-rc.1, which every later build supports.</summary>
+    Oldest = 16,
 
     /// <summary>The newest version that this build supports.</summary>
     Latest = Oldest,

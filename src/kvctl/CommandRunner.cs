@@ -30,9 +30,16 @@ internal static class CommandRunner
     /// <summary>Builds the command tree. <c>kvctl --help</c> lists the groups and their commands in this order.</summary>
     public static KvctlRootCommand CreateRoot(CommandIo io) => new(io)
     {
-        { "Keys", PutCommand.Create(), GetCommand.Create(), DelCommand.Create(), ListCommand.Create(), WatchCommand.Create(), TxnCommand.Create() },
-        { "History and undo", HistoryCommand.Create(), LogCommand.Create(), DiffCommand.Create(), RevertCommand.Create(), CompactCommand.Create() },
-        { "Leases and locks", LeaseCommand.Create(), LockCommand.Create(), LockCommand.CreateElect() },
+        {
+            "Keys",
+            PutCommand.Create(), GetCommand.Create(), EditCommand.Create(), DelCommand.Create(), ListCommand.Create(), WatchCommand.Create(),
+            TxnCommand.Create()
+        },
+        {
+            "History and undo",
+            LogCommand.Create(), LogCommand.CreateHistory(), DiffCommand.Create(), RevertCommand.CreateUndo(), RevertCommand.Create(), CompactCommand.Create()
+        },
+        { "Leases and locks", LeaseCommand.Create(), LockCommand.Create(), LocksCommand.Create(), LockCommand.CreateElect() },
         {
             "Cluster",
             StatusCommand.Create(), TopCommand.Create(), DoctorCommand.Create(), MemberCommand.Create(), MemberCommand.CreateTransfer(),

@@ -18,11 +18,9 @@ internal static class ParseErrors
         ["keys"] = "list",
         ["cat"] = "get",
         ["restore"] = "snapshot restore",
-        ["undo"] = "revert",
-        ["rollback"] = "revert",
+        ["rollback"] = "undo",
         ["config"] = "settings",
         ["alarm"] = "status",
-        ["defrag"] = "compact",
         ["version"] = "--version",
         ["--rev"] = "--revision",
         ["watch --rev"] = "--from-revision",
@@ -57,6 +55,11 @@ internal static class ParseErrors
     public static string? Of(ParseResult parsed)
     {
         Command command = parsed.CommandResult.Command;
+        if (RecursionHint(parsed) is { } hint)
+        {
+            return hint;
+        }
+
         if (MistypedOption(parsed) is { } option)
         {
             return command.Name == "get" && RangeHints.TryGetValue(option, out string? list) ? $"get reads one key; {list}"
@@ -89,6 +92,28 @@ internal static class ParseErrors
     public static bool IsBeforeCommand(ParseResult parsed) => parsed.UnmatchedTokens is [var word, ..]
         && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
 
+    /// <summary>Translates the option with which Consul's and ZooKeeper's tools select a whole prefix.</summary>
+    private static string? RecursionHint(ParseResult parsed)
+    {
+        string? option = parsed.Tokens.Select(token => token.Value).TakeWhile(word => word != "--")
+            .FirstOrDefault(word => word is "-recurse" or "--recurse" or "--recursive" or "-r" or "-R");
+        string? meant = parsed.CommandResult.Command.Name switch
+        {
+            "get" or "list" => "list",
+            "del" => "del --prefix",
+            "watch" => "watch --prefix",
+            _ => null,
+        };
+        if (meant is null || option is null || parsed.CommandResult.Parent != parsed.RootCommandResult)
+        {
+            return null;
+        }
+
+        IEnumerable<string> arguments = parsed.CommandResult.Tokens.Select(token => token.Value).Concat(parsed.UnmatchedTokens);
+        string prefix = arguments.FirstOrDefault(word => word != option, "PREFIX");
+        return $"unknown option '{option}'; for all keys with a prefix, use kvctl {meant} {Terminal.TextFormat.ShellWord(prefix)}";
+    }
+
     /// <summary>Finds a short option that kvctl lacks but another store's command-line tool has. The parser may have mistaken the unknown option for a
     /// key.</summary>
     private static string? ForeignOption(ParseResult parsed) =>
@@ -105,11 +130,14 @@ internal static class ParseErrors
             _ => "",
         };
 
-    private static string UnknownCommand(string word, Command parent) =>
-        parent.Name == "settings" && word.Contains('=') ? $"to change a setting, use kvctl settings set {word}"
-        : parent.Name == "settings" ? $"unknown command '{word}'; kvctl settings shows them all, kvctl settings set NAME=VALUE changes one"
-        : parent.Name == "chaos" && word is "kill" or "pause" ? $"to {word} a node, use scripts/cluster.sh {word} NODE"
-        : $"unknown command '{word}'" + Suggest(word, parent.Subcommands.Select(known => known.Name), parent.Name);
+    private static string UnknownCommand(string word, Command parent) => (parent.Name, word) switch
+    {
+        ("settings", _) when word.Contains('=') => $"to change a setting, use kvctl settings set {word}",
+        ("settings", _) => $"unknown command '{word}'; kvctl settings shows them all, kvctl settings set NAME=VALUE changes one",
+        ("chaos", "kill" or "pause") => $"to {word} a node, use scripts/cluster.sh {word} NODE",
+        (_, "defrag" or "defragment") => "no defrag is needed: the nodes give back free memory and disk space by themselves",
+        _ => $"unknown command '{word}'" + Suggest(word, parent.Subcommands.Select(known => known.Name), parent.Name),
+    };
 
     private static string Describe(ParseError error)
     {

@@ -94,7 +94,7 @@ internal static partial class ConsoleLog
     [LoggerMessage(1022, LogLevel.Warning, "Tracing is off: {Error}")]
     public static partial void TracingIgnored(ILogger logger, string error);
 
-    [LoggerMessage(1023, LogLevel.Warning, "etcd's environment variables are ignored: {Variables}. docs/from-etcd.md says which settings replace them")]
+    [LoggerMessage(1023, LogLevel.Warning, "etcd's environment variables are ignored: {Variables}. docs/reference/etcd.md says what replaces them")]
     public static partial void EtcdVariablesIgnored(ILogger logger, string[] variables);
 
     [LoggerMessage(1021, LogLevel.Warning,

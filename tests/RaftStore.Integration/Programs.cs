@@ -3,7 +3,7 @@ namespace RaftStore.Integration;
 /// <summary>Runs programs, ours and those on the <c>PATH</c>.</summary>
 internal static class Programs
 {
-    public static string[] Kvctl { get; } = [ServerProgram.DotnetPath, ServerProgram.KvctlPath];
+    public static string[] Kvctl { get; } = ServerProgram.KvctlCommand;
 
     /// <summary>Runs a program to its end.</summary>
     /// <returns>Its exit code, and its output with standard error.</returns>

@@ -225,6 +225,7 @@ internal static class CoveragePoints
         "store had thousands of keys",
         "time found its revision",
         "time in doubt after a wrong clock",
+        "undo took back one revision",
         "time of day stepped",
         "trespass forbidden",
         "watch continued on another node",

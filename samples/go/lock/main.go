@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log"
@@ -19,8 +20,14 @@ var errLost = errors.New("lost the lock")
 
 // withLock waits for the lock, renews it while job runs, and releases it. The context ends if the lock is lost.
 func withLock(name string, job func(held context.Context, token int64) error) error {
+	id := make([]byte, 8)
+	if _, err := rand.Read(id); err != nil {
+		return err
+	}
+	host, _ := os.Hostname()
+	owner := fmt.Sprintf("%s:%d:%x", host, os.Getpid(), id) // unique, because equal owners share the lock
 	sent := time.Now()
-	claim, err := store.Call("POST", "/v1/locks/"+name, fmt.Sprintf(`{"ttl":"%dms","detached":true}`, ttl.Milliseconds()), nil)
+	claim, err := store.Call("POST", "/v1/locks/"+name, fmt.Sprintf(`{"ttl":"%dms","owner":%q,"detached":true}`, ttl.Milliseconds(), owner), nil)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,14 @@ public sealed class MaintenanceClient
     public Task<ClusterStatus> ClusterAsync(Uri? endpoint = null, CancellationToken cancellationToken = default) =>
         _runner.RunAsync(ApiRequest.Get("/v1/cluster") with { OnlyEndpoint = endpoint }, ApiJson.Default.ClusterStatus, cancellationToken);
 
+    /// <summary>Lists the held locks whose names begin with a prefix, and that the caller may read.</summary>
+    internal Task<LockList> LocksAsync(ByteSequence prefix, int limit, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        RequestTarget target = new RequestTarget("/v1/locks").AddBytes("prefix", prefix.Span).Add("limit", limit);
+        target.Add(new ReadOptions { Consistency = consistency });
+        return _runner.RunAsync(ApiRequest.Read(target.ToString(), "locks", consistency), ApiJson.Default.LockList, cancellationToken);
+    }
+
     /// <summary>Gets the state of the automatic backups. The request goes to the leader first, because the leader writes the backups.</summary>
     /// <param name="endpoint">The node to query; null if any node may respond.</param>
     /// <param name="cancellationToken">Cancels the call.</param>

@@ -68,36 +68,41 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
         while (cursor is not null);
     }
 
-    public async Task<RevertResult> PreviewRevertAsync(ByteSequence prefix, Moment to, CancellationToken cancellationToken = default)
+    public Task<RevertResult> PreviewRevertAsync(KeyRange range, Moment to, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(to);
-        RequestTarget target = RevertTarget(prefix).Add("to", Fix(to));
-        return ToResult(await GetAsync("revert-preview", target, ReadConsistency.Linearizable, 0, cancellationToken).ConfigureAwait(false), isApplied: false);
+        return PreviewAsync(RevertTarget(range).Add("to", Fix(to)), cancellationToken);
     }
 
-    public async Task<RevertResult> RevertAsync(ByteSequence prefix, Moment to, RevertOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<RevertResult> RevertAsync(KeyRange range, Moment to, RevertOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(to);
-        ApiRequest request = ApiRequest.Write(HttpMethod.Post, RevertTarget(prefix).ToString(), "revert") with
-        {
-            UsesSession = true,
-            IdempotencyKey = HeaderValueValidator.IdempotencyKey(options?.IdempotencyKey),
-            Fence = options?.Fence ?? context.Options.Fence,
-            Wait = RevertTime,
-        };
         long revision = to.Revision ?? (await ResolveAsync(to, cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
         RevertRequest body = new(revision.ToString(CultureInfo.InvariantCulture), options?.UnchangedSince);
-        ApiResponse response = await runner.RunAsync(request.WithJson(body, ApiJson.Default.RevertRequest), cancellationToken).ConfigureAwait(false);
-        return response.Code == RaftStoreErrorCode.ConditionFailed
-            ? new RevertResult { Applied = false, Revision = response.RevisionOrZero, To = revision } : ToResult(response, isApplied: true);
+        return await ApplyAsync(range, body, revision, options, cancellationToken).ConfigureAwait(false);
     }
+
+    public Task<RevertResult> PreviewUndoAsync(long revision, ByteSequence prefix = default, CancellationToken cancellationToken = default) =>
+        PreviewAsync(RevertTarget(KeyRange.Prefix(prefix)).Add("undo", revision), cancellationToken);
+
+    public Task<RevertResult> UndoAsync(
+        long revision, ByteSequence prefix = default, RevertOptions? options = null, CancellationToken cancellationToken = default) =>
+        ApplyAsync(KeyRange.Prefix(prefix), new RevertRequest(To: null, options?.UnchangedSince, revision), revision - 1, options, cancellationToken);
 
     /// <summary>The moment of a read's options, with an age turned into a time; null for none.</summary>
     /// <exception cref="ArgumentException">The options have a revision too.</exception>
     public Moment? MomentOf(Moment? at, long? revision) =>
         at is not null && revision is not null ? throw new ArgumentException("Set either Revision or At, not both.") : Fix(at);
 
-    private static RequestTarget RevertTarget(ByteSequence prefix) => new RequestTarget("/v1/revert").AddBytes("prefix", prefix.Span);
+    private static RequestTarget RevertTarget(KeyRange range)
+    {
+        if (!range.IsOneKey && !range.IsPrefix && !range.IsEverything)
+        {
+            throw new ArgumentException("A revert takes one key, a prefix, or all keys.", nameof(range));
+        }
+
+        return new RequestTarget("/v1/revert").AddBytes(range.IsOneKey ? "key" : "prefix", range.Start.Span);
+    }
 
     private static RevisionSummary ToSummary(RevisionChanges revision) => new()
     {
@@ -122,6 +127,23 @@ internal sealed class HistoryClient(ClientContext context, RequestRunner runner)
             Leased = body.Leased,
             LeasedKeys = [.. body.LeasedKeys.Select(key => new ByteSequence(key))],
         };
+    }
+
+    private async Task<RevertResult> PreviewAsync(RequestTarget target, CancellationToken caller) =>
+        ToResult(await GetAsync("revert-preview", target, ReadConsistency.Linearizable, 0, caller).ConfigureAwait(false), isApplied: false);
+
+    private async Task<RevertResult> ApplyAsync(KeyRange range, RevertRequest body, long to, RevertOptions? options, CancellationToken caller)
+    {
+        ApiRequest request = ApiRequest.Write(HttpMethod.Post, RevertTarget(range).ToString(), "revert") with
+        {
+            UsesSession = true,
+            IdempotencyKey = HeaderValueValidator.IdempotencyKey(options?.IdempotencyKey),
+            Fence = options?.Fence ?? context.Options.Fence,
+            Wait = RevertTime,
+        };
+        ApiResponse response = await runner.RunAsync(request.WithJson(body, ApiJson.Default.RevertRequest), caller).ConfigureAwait(false);
+        return response.Code == RaftStoreErrorCode.ConditionFailed
+            ? new RevertResult { Applied = false, Revision = response.RevisionOrZero, To = to } : ToResult(response, isApplied: true);
     }
 
     /// <summary>Turns an age into a time by this machine's clock, because a node's clock may be the one that is wrong.</summary>

@@ -19,14 +19,27 @@ public interface IHistoryClient
     /// <summary>Lists the keys whose values differ between two moments, in byte order. Only one page is in memory at a time.</summary>
     IAsyncEnumerable<EntryDifference> DiffAsync(KeyRange range, Moment from, DiffOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Counts what <see cref="RevertAsync"/> would do now, and changes nothing. Needs permission to read the whole prefix.</summary>
-    Task<RevertResult> PreviewRevertAsync(ByteSequence prefix, Moment to, CancellationToken cancellationToken = default);
+    /// <summary>Counts what <see cref="RevertAsync"/> would do now, and changes nothing. Needs permission to read the whole range.</summary>
+    /// <inheritdoc cref="RevertAsync" path="/exception"/>
+    Task<RevertResult> PreviewRevertAsync(KeyRange range, Moment to, CancellationToken cancellationToken = default);
 
-    /// <summary>Gives the keys of a prefix the values that they had at a moment, in one new revision. A key is left alone if it has a lease, or had one then.
-    /// An empty prefix is every key.</summary>
+    /// <summary>Gives keys the values that they had at a moment, in one new revision. A key is left alone if it has a lease, or had one then.</summary>
     /// <remarks>The call may take a minute longer than <see cref="RaftStoreClientOptions.Timeout"/>, because one revert can write a million keys.</remarks>
     /// <returns>What was reverted. If the condition did not hold, <see cref="RevertResult.Applied"/> is false; this does not throw.</returns>
-    Task<RevertResult> RevertAsync(ByteSequence prefix, Moment to, RevertOptions? options = null, CancellationToken cancellationToken = default);
+    /// <exception cref="ArgumentException">The range is neither one key, nor a prefix, nor all keys.</exception>
+    Task<RevertResult> RevertAsync(KeyRange range, Moment to, RevertOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Counts what <see cref="UndoAsync"/> would do now, and changes nothing. Needs permission to read the keys.</summary>
+    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.ConditionFailed"/> if a key has changed since. The message names it.</exception>
+    Task<RevertResult> PreviewUndoAsync(long revision, ByteSequence prefix = default, CancellationToken cancellationToken = default);
+
+    /// <summary>Takes back what one revision changed, in one new revision. No other key is touched, and keys with a lease are left alone.</summary>
+    /// <param name="revision">The revision of the mistake. The one before it must still be readable.</param>
+    /// <param name="prefix">Only the revision's keys with this prefix are taken back; empty for all of them.</param>
+    /// <param name="options">Options without <see cref="RevertOptions.UnchangedSince"/>, because the revision is the condition.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>What was undone. If one of the keys has changed since, <see cref="RevertResult.Applied"/> is false; this does not throw.</returns>
+    Task<RevertResult> UndoAsync(long revision, ByteSequence prefix = default, RevertOptions? options = null, CancellationToken cancellationToken = default);
 }
 
 /// <summary>The revision of a moment.</summary>

@@ -17,7 +17,7 @@ public sealed class RevertOptions
 /// <summary>What a revert has done, or would do.</summary>
 public sealed class RevertResult
 {
-    /// <summary>False for a preview, and if the prefix changed after <see cref="RevertOptions.UnchangedSince"/>. In that case, the counts are 0.</summary>
+    /// <summary>False for a preview, and if a key changed after the revision of the condition. In that case, the counts are 0.</summary>
     public required bool Applied { get; init; }
 
     /// <summary>For a preview, the revision that it describes. Otherwise the store's revision after the call, which is new if any key changed.</summary>

@@ -14,11 +14,21 @@ internal sealed class ScopedHistoryClient(IHistoryClient parent, KeyScope scope)
         KeyRange range, Moment from, DiffOptions? options = null, CancellationToken cancellationToken = default) =>
         parent.DiffAsync(scope.Add(range), from, options, cancellationToken).MapAsync(difference => Remove(difference), CancellationToken.None);
 
-    public async Task<RevertResult> PreviewRevertAsync(ByteSequence prefix, Moment to, CancellationToken cancellationToken = default) =>
-        Remove(await parent.PreviewRevertAsync(scope.AddToPrefix(prefix), to, cancellationToken).ConfigureAwait(false));
+    public async Task<RevertResult> PreviewRevertAsync(KeyRange range, Moment to, CancellationToken cancellationToken = default) =>
+        Remove(await parent.PreviewRevertAsync(AddForRevert(range), to, cancellationToken).ConfigureAwait(false));
 
-    public async Task<RevertResult> RevertAsync(ByteSequence prefix, Moment to, RevertOptions? options = null, CancellationToken cancellationToken = default) =>
-        Remove(await parent.RevertAsync(scope.AddToPrefix(prefix), to, options, cancellationToken).ConfigureAwait(false));
+    public async Task<RevertResult> RevertAsync(KeyRange range, Moment to, RevertOptions? options = null, CancellationToken cancellationToken = default) =>
+        Remove(await parent.RevertAsync(AddForRevert(range), to, options, cancellationToken).ConfigureAwait(false));
+
+    public async Task<RevertResult> PreviewUndoAsync(long revision, ByteSequence prefix = default, CancellationToken cancellationToken = default) =>
+        Remove(await parent.PreviewUndoAsync(revision, scope.AddToPrefix(prefix), cancellationToken).ConfigureAwait(false));
+
+    public async Task<RevertResult> UndoAsync(
+        long revision, ByteSequence prefix = default, RevertOptions? options = null, CancellationToken cancellationToken = default) =>
+        Remove(await parent.UndoAsync(revision, scope.AddToPrefix(prefix), options, cancellationToken).ConfigureAwait(false));
+
+    /// <summary>A revert takes no bounds, so all keys become the scope's prefix.</summary>
+    private KeyRange AddForRevert(KeyRange range) => range.IsEverything ? KeyRange.Prefix(scope.AddToPrefix(default)) : scope.Add(range);
 
     private RevisionSummary Remove(RevisionSummary summary) => new()
     {

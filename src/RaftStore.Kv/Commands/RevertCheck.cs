@@ -33,19 +33,37 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     /// <summary>What a revert pays for a key that was written after the target revision; see <see cref="CostMeter"/>.</summary>
     internal static int CostOf(KeyVersion? target, KeyVersion current) => KeyCost + ((target?.StoredBytes ?? current.Key.Length) / BytesPerCost);
 
+    /// <summary>True if a key fails the condition of a revert.</summary>
+    internal static bool HasChanged(VersionStore store, long since, KeyVersion? target, KeyVersion current) =>
+        current.ModRevision > since && !IsAlwaysLeased(store, since, target, current);
+
+    /// <returns>False if the revert is refused.</returns>
+    internal bool Charge(long cost)
+    {
+        entry.Meter.Charge(cost);
+        if (entry.Meter.IsExceeded)
+        {
+            _refusal = entry.Meter.Refusal(_state.Revision);
+        }
+
+        return _refusal is null;
+    }
+
     /// <summary>Adds a key that was written after the target revision.</summary>
     /// <returns>False if the revert is refused.</returns>
     internal bool Add(KeyVersion? target, KeyVersion current)
     {
         TargetBytes += target?.StoredBytes ?? 0;
-        entry.Meter.Charge(CostOf(target, current));
-        if (entry.Meter.IsExceeded)
+        if (!Charge(CostOf(target, current)))
         {
-            _refusal = entry.Meter.Refusal(_state.Revision);
             return false;
         }
 
-        if (current.ModRevision > unchangedSince && !IsAlwaysLeased(target, current))
+        if (!entry.Permissions.MayRead(current.Key))
+        {
+            _refusal = entry.Unchanged(KvStatus.Forbidden);
+        }
+        else if (HasChanged(_state.Versions, unchangedSince, target, current))
         {
             _refusal = entry.Unchanged(KvStatus.RangeChanged) with { Version = current.ModRevision };
         }
@@ -100,10 +118,10 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 
     /// <summary>True if a change is that of a key with a lease, which the revert leaves alone both at the preview and now. Otherwise a prefix with
     /// registrations would never stand still.</summary>
-    private bool IsAlwaysLeased(KeyVersion? target, KeyVersion current)
+    private static bool IsAlwaysLeased(VersionStore store, long since, KeyVersion? target, KeyVersion current)
     {
-        KeyVersion? previewed = _state.Versions.Find(current.Key, ChangeId.EndOf(unchangedSince)) is { IsTombstone: false } live ? live : null;
-        return (current.IsTombstone ? _state.Versions[current.DeletedAddress] : current).Stamp.Lease != 0 && previewed is not { Stamp.Lease: 0 }
+        KeyVersion? previewed = store.Find(current.Key, ChangeId.EndOf(since)) is { IsTombstone: false } live ? live : null;
+        return (current.IsTombstone ? store[current.DeletedAddress] : current).Stamp.Lease != 0 && previewed is not { Stamp.Lease: 0 }
             && (target is not { Stamp.Lease: 0 } || (previewed is not null && !current.IsTombstone));
     }
 

@@ -5,11 +5,24 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
+/// <summary>Which keys a <see cref="RevertCommand"/> takes back.</summary>
+public enum RevertScope
+{
+    /// <summary>All keys with the prefix.</summary>
+    Prefix,
+
+    /// <summary>Only the key that equals the prefix.</summary>
+    Key,
+
+    /// <summary>The keys with the prefix that one revision wrote; see <see cref="RevertCommand.Undo"/>.</summary>
+    Revision,
+}
+
 /// <summary>Gives the keys of a prefix the values that they had at an earlier revision, in one new revision. A key is left alone if it has a lease, or had one
 /// at that revision. The values come from the history, so the entry is small however many keys it restores.</summary>
 /// <param name="Prefix">Empty for all keys.</param>
 /// <param name="To">The revision to return to; at least 0.</param>
-/// <param name="UnchangedSince">The command fails if the prefix has changed after this revision, apart from keys with a lease. At least
+/// <param name="UnchangedSince">The command fails if a key in its scope has changed after this revision, apart from keys with a lease. At least
 /// <paramref name="To"/>; <see cref="long.MaxValue"/> for no condition.</param>
 /// <remarks>The result counts the puts in <see cref="KvResult.Version"/>, and the deletes in <see cref="KvResult.Deleted"/>.
 /// <code>
@@ -17,10 +30,12 @@ namespace RaftStore.Kv.Commands;
 ///  4  u32  bytes of the prefix
 ///  8  i64  the revision to return to
 /// 16  i64  the revision of the condition
-/// 24  the prefix
+/// 24  i64  the scope
+/// 32  the prefix
 /// </code>
 /// </remarks>
-public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To, long UnchangedSince = long.MaxValue) : ICommand<RevertCommand>, IKvCommand
+public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To, long UnchangedSince = long.MaxValue, RevertScope Scope = RevertScope.Prefix)
+    : ICommand<RevertCommand>, IKvCommand
 {
     /// <summary>Copying and hashing this many bytes takes about as long as writing a small version.</summary>
     private const int BytesPerStep = 16 << 10;
@@ -31,9 +46,13 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
     /// <inheritdoc/>
     public bool HasValidKeys => Prefix.Length <= HardLimits.MaxKeyBytes;
 
-    internal KeyRange Range => KeyRange.Prefix(Prefix);
+    internal KeyRange Range => Scope == RevertScope.Key ? KeyRange.Only(Prefix) : KeyRange.Prefix(Prefix);
 
-    private bool IsValid => HasValidKeys && To >= 0 && UnchangedSince >= To;
+    private bool IsValid => HasValidKeys && To >= 0 && UnchangedSince >= To && (Scope != RevertScope.Revision || UnchangedSince - To == 1);
+
+    /// <summary>A command that takes back one revision's changes of a prefix, unless one of those keys has changed since.</summary>
+    /// <param name="revision">At least 1.</param>
+    public static RevertCommand Undo(ReadOnlyMemory<byte> prefix, long revision) => new(prefix, revision - 1, revision, RevertScope.Revision);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
@@ -43,7 +62,7 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
             throw new ArgumentException("The revert's prefix is too long, or a revision is out of range.");
         }
 
-        return CommandLayout.EncodeKeyed(Kind, Prefix.Span, To, UnchangedSince);
+        return CommandLayout.EncodeKeyed(Kind, Prefix.Span, To, UnchangedSince, (long)Scope);
     }
 
     /// <inheritdoc/>
@@ -53,19 +72,36 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
     public static string? Read(ReadOnlySpan<byte> bytes, out RevertCommand command)
     {
         command = default;
-        if (CommandLayout.ReadKeyed(bytes, 2) is not { } prefix)
+        if (CommandLayout.ReadKeyed(bytes, 3) is not { } prefix || CommandLayout.NumberAt(bytes, 2) is < 0 or > (long)RevertScope.Revision)
         {
             return $"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} do not revert a prefix";
         }
 
-        command = new RevertCommand(prefix, CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1));
+        command = new RevertCommand(prefix, CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1), (RevertScope)CommandLayout.NumberAt(bytes, 2));
         return command.IsValid ? null : "a revert's prefix is too long, or its revision is out of range";
     }
 
-    /// <remarks>The outcome reveals changes anywhere in the prefix, so the caller must be able to read all of it. <see cref="RevertCheck"/> checks the
-    /// permission to write each key.</remarks>
+    /// <summary>Begins a scan of the keys in the command's scope that were written after <see cref="To"/>.</summary>
+    /// <param name="revision">The store's revision.</param>
+    /// <param name="cost">What the scan costs beside the keys that it visits; see <see cref="CostMeter"/>.</param>
+    internal IChangeScan Scan(VersionStore store, long revision, out long cost)
+    {
+        if (Scope != RevertScope.Revision)
+        {
+            cost = 0;
+            return new DiffScan(store, Range, To, revision);
+        }
+
+        // Every change of the revision is compared with the prefix.
+        RevisionScan scan = new(store, Range, UnchangedSince, revision);
+        cost = scan.CountChanges() * (1 + (Prefix.Length >> 10));
+        return scan;
+    }
+
+    /// <remarks>The outcome reveals changes anywhere in the scope, so the caller must be able to read all of it. <see cref="RevertCheck"/> checks the keys of
+    /// a revision, and the permission to write each key.</remarks>
     bool ICommand<RevertCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
-        permissions.MayRead(Range) && (permissions.MayWrite(Range) || permissions.Writable.Within(Range).Any());
+        (Scope == RevertScope.Revision || permissions.MayRead(Range)) && (permissions.MayWrite(Range) || permissions.Writable.Within(Range).Any());
 
     KvResult ICommand<RevertCommand>.Apply(ApplyContext entry)
     {
@@ -81,11 +117,14 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
 
     private IEnumerator CheckAndExecute(ApplyContext entry)
     {
-        (KvState state, long revision) = (entry.State, entry.State.Revision);
+        KvState state = entry.State;
+        long revision = state.Revision;
         RevertCheck check = new(entry, UnchangedSince);
         DiffVisitor add = check.Add;
         long countedKiB = 0;
-        for (DiffScan scan = new(state.Versions, Range, To, revision); !scan.IsOver && scan.VisitBatch(add, RangeScan.KeysPerStep / 4);)
+        IChangeScan scan = Scan(state.Versions, revision, out long cost);
+        bool isAffordable = check.Charge(cost);
+        while (isAffordable && !scan.IsOver && scan.VisitBatch(add, RangeScan.KeysPerStep / 4))
         {
             // Old values are compared twice and copied. Their steps make a snapshot due, which the short entry would not.
             long steps = 1 + (check.TargetBytes >> 10) - countedKiB;
@@ -114,7 +153,7 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
             return true;
         };
 
-        for (DiffScan scan = new(state.Versions, Range, To, revision); !scan.IsOver && check.Puts + check.Deletes > 0; changes.Clear())
+        for (scan = Scan(state.Versions, revision, out _); !scan.IsOver && check.Puts + check.Deletes > 0; changes.Clear())
         {
             scan.VisitBatch(collect, RangeScan.KeysPerStep / 4);
             yield return null;

@@ -12,26 +12,37 @@ public sealed class RevertPreview
 
     private const int MaxLeasedKeyBytes = 64 << 10;
 
-    private readonly DiffScan _scan;
+    private readonly KvReader _reader;
+    private readonly RevertCommand _command;
+    private readonly IChangeScan _scan;
     private readonly List<byte[]> _leasedKeys = [];
     private int _leasedKeyBytes;
 
     /// <summary>Begins a preview.</summary>
-    /// <param name="to">A readable revision.</param>
-    /// <exception cref="Auth.AccessDeniedException">The reader may not read the whole prefix.</exception>
-    public RevertPreview(KvReader reader, ReadOnlyMemory<byte> prefix, long to)
+    /// <param name="command">A command whose target is readable, and whose revision to undo exists.</param>
+    /// <exception cref="Auth.AccessDeniedException">The reader may not read the command's whole range.</exception>
+    public RevertPreview(KvReader reader, RevertCommand command)
     {
-        reader.View.Demand(KeyRange.Prefix(prefix));
+        if (command.Scope != RevertScope.Revision)
+        {
+            reader.View.Demand(command.Range);
+        }
+
+        _reader = reader;
+        _command = command;
         Revision = reader.View.Revision;
-        To = to;
-        _scan = new DiffScan(reader.Store, KeyRange.Prefix(prefix), to, Revision);
+        _scan = command.Scan(reader.Store, Revision, out long cost);
+        Cost = cost;
     }
 
     /// <summary>The revision that the preview describes.</summary>
     public long Revision { get; }
 
     /// <summary>The revision to return to.</summary>
-    public long To { get; }
+    public long To => _command.To;
+
+    /// <summary>The first key that fails the command's condition, with its last change; null if the condition holds.</summary>
+    public (byte[] Key, long Revision)? Conflict { get; private set; }
 
     /// <summary>What the command would cost; see <see cref="KvLimits.MaxRequestCost"/>.</summary>
     public long Cost { get; private set; }
@@ -54,6 +65,7 @@ public sealed class RevertPreview
     /// <summary>Examines a few hundred keys.</summary>
     /// <returns>False if the preview is complete.</returns>
     /// <exception cref="RevisionCompactedException">The reader has expired.</exception>
+    /// <exception cref="Auth.AccessDeniedException">The reader may not read a key of the revision to undo.</exception>
     public bool Step()
     {
         _scan.VisitBatch(Add);
@@ -62,7 +74,17 @@ public sealed class RevertPreview
 
     private bool Add(KeyVersion? target, KeyVersion current)
     {
+        if (_command.Scope == RevertScope.Revision)
+        {
+            _reader.View.Demand(current.Key);
+        }
+
         Cost += RevertCheck.CostOf(target, current);
+        if (Conflict is null && RevertCheck.HasChanged(_reader.Store, _command.UnchangedSince, target, current))
+        {
+            Conflict = (current.Key.ToArray(), current.ModRevision);
+        }
+
         if (RevertCheck.IsReverted(target, current))
         {
             (Puts, Deletes) = target is null ? (Puts, Deletes + 1) : (Puts + 1, Deletes);

@@ -10,11 +10,8 @@ internal delegate bool DiffVisitor(KeyVersion? older, KeyVersion newer);
 /// so its cost follows the changes and not the size of the range. It resumes correctly if the store changes meanwhile. Not thread-safe.</summary>
 /// <param name="older">A point in history that is not dropped.</param>
 /// <param name="newer">A point in history that the store has reached, at or after <paramref name="older"/>.</param>
-internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId older, ChangeId newer)
+internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId older, ChangeId newer) : IChangeScan
 {
-    /// <summary>A batch ends early once the visited versions have this many bytes, because a visitor may compare their values.</summary>
-    private const int BatchBytes = 256 << 10;
-
     private byte[]? _nextKey;
 
     /// <summary>Scans between the ends of two revisions.</summary>
@@ -23,8 +20,8 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId olde
     {
     }
 
-    /// <summary>True once the scan has reached the end of the range.</summary>
-    internal bool IsOver { get; private set; }
+    /// <inheritdoc/>
+    public bool IsOver { get; private set; }
 
     /// <summary>Is charged for each key that the scan examines. That includes the unchanged keys of a changed leaf, which differ between nodes. So only a
     /// read may have a meter.</summary>
@@ -38,11 +35,8 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId olde
     internal static bool HasLease(KeyVersion? older, KeyVersion newer) =>
         older is { Stamp.Lease: not 0 } || newer is { IsTombstone: false, Stamp.Lease: not 0 };
 
-    /// <summary>Passes the next few written keys to a visitor, under the read lock.</summary>
-    /// <param name="maxKeys">Maximum number of keys to examine, including those that were not written.</param>
-    /// <returns>False if the visitor returned false.</returns>
-    /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
-    internal bool VisitBatch(DiffVisitor visitor, int maxKeys = VersionStore.ReadBatch)
+    /// <inheritdoc/>
+    public bool VisitBatch(DiffVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
         using StoreLock.LockScope scope = store.EnterRead(older);
         VersionIndex index = store.Index;
@@ -67,7 +61,7 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, ChangeId olde
                 break;
             }
 
-            bool isFull = maxKeys <= 0 || bytes >= BatchBytes;
+            bool isFull = maxKeys <= 0 || bytes >= IChangeScan.BatchBytes;
             if (isFull || !TryPass(ref at, key, visitor, ref bytes))
             {
                 _nextKey = key.ToArray();

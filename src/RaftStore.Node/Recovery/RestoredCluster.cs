@@ -29,16 +29,24 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     public string StartCommand(string path, string? keyFile) =>
         $"raftstore --name {Name} --data {path}{(keyFile is null ? "" : $" --data-key-file {keyFile}")} {PeerFlags(PeerAddress)}";
 
-    /// <summary>The end of a command line that starts a member. A note about TLS follows on the next line, unless the address is on loopback.</summary>
+    /// <summary>The end of a command line that starts a member. If that needs <c>--insecure</c>, a note about TLS follows on the next line.</summary>
     /// <param name="peerAddress">The member's <c>HOST:PORT</c>.</param>
-    public static string PeerFlags(string peerAddress)
+    /// <param name="usesTls">True if the nodes are known to use certificates between them.</param>
+    public static string PeerFlags(string peerAddress, bool usesTls = false)
     {
         int colon = peerAddress.LastIndexOf(':');
         string host = peerAddress[..colon];
-        return host == "localhost" || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address))
-            ? $"--peer-listen {peerAddress}"
-            : $"--peer-listen {(host.StartsWith('[') ? "[::]" : "0.0.0.0")}{peerAddress[colon..]} --peer-advertise {peerAddress} --insecure\n"
-                + "If the cluster uses certificates between its nodes, give the --peer-tls flags in place of --insecure.";
+        bool isLoopback = host == "localhost" || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address));
+        string anyHost = host.StartsWith('[') ? "[::]" : "0.0.0.0";
+        string flags = isLoopback ? $"--peer-listen {peerAddress}" : $"--peer-listen {anyHost}{peerAddress[colon..]} --peer-advertise {peerAddress}";
+        if (usesTls)
+        {
+            return $"{flags} --peer-tls-cert FILE --peer-tls-key FILE --peer-tls-ca FILE";
+        }
+
+        return isLoopback
+            ? flags
+            : $"{flags} --insecure\nIf the cluster uses certificates between its nodes, give the --peer-tls flags in place of --insecure.";
     }
 
     /// <summary>Plans a new cluster whose id has the first half of its source's id, and a random second half.</summary>

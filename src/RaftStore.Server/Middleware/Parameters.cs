@@ -54,6 +54,7 @@ internal static class Parameters
     public static readonly Parameter<Moment> Until = MomentOf("until", "Lists only the revisions up to this moment");
     public static readonly Parameter<Moment> From = MomentOf("from", "The moment to start from");
     public static readonly Parameter<Moment> To = MomentOf("to", "The moment to go to");
+    public static readonly Parameter<long?> Undo = Number("undo", "The one revision to take back.", "must be a whole number above 0.", min: 1);
     public static readonly Parameter<long?> Changes =
         Number("changes", "The maximum number of changes to list for each revision.", $"must be a whole number from 0 to {MaxLimit}.", max: MaxLimit);
 

@@ -77,7 +77,7 @@ internal static class OutcomeMapper
             StoreRevision = result.Revision,
         },
         KvStatus.RangeChanged => new Problem(ProblemType.ConditionFailed,
-            $"Revision {result.Version} changed the prefix after the preview. Nothing was reverted. Look at a new preview.")
+            $"Revision {result.Version} has changed one of the keys. Nothing was reverted. Look at a new preview.")
         { StoreRevision = result.Revision },
         KvStatus.TooCostly => TooCostly(limit: result.Version),
         KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,

@@ -48,7 +48,7 @@ internal sealed class HealthService(
             "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST)."),
         new("disk_io", Degraded, FindStuckDisk, "Look for errors in dmesg, and check that the volume is attached. If the disk is broken, replace the member."),
         new("disk_space", Degraded, FindFullDisk, "Enlarge the disk, or delete keys and run kvctl compact. Never remove files from the data directory."),
-        new("memory", Degraded, FindLowMemory, "Raise its --max-memory, or delete keys. kvctl status shows what uses the memory."),
+        new("memory", Degraded, FindLowMemory, "Raise its --max-memory, or delete keys. kvctl status --wide shows what uses the memory."),
         new("quota", Degraded, FindFullStore, "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
             + "If the cluster is read-only, then run kvctl settings set readOnly=0."),
         new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),

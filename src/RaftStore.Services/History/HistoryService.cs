@@ -1,3 +1,4 @@
+using System.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.History;
@@ -20,6 +21,19 @@ internal sealed record ChangeLogQuery(KeyRange Range, Moment? Since, Moment? Unt
 /// <param name="To">Null for now.</param>
 /// <param name="Cursor">Where the page begins; null for the first page.</param>
 internal sealed record DiffQuery(KeyRange Range, Moment From, Moment? To, int MaxKeys, bool KeysOnly, DiffCursor? Cursor);
+
+/// <summary>A request to revert keys, or for the preview of that.</summary>
+/// <param name="Moment">The moment to return to. With <see cref="RevertScope.Revision"/>, it is the revision to undo, at least 1.</param>
+internal sealed record RevertQuery(ReadOnlyMemory<byte> Prefix, Moment Moment, RevertScope Scope = RevertScope.Prefix)
+{
+    /// <summary>The moment whose values come back.</summary>
+    public Moment To => Scope == RevertScope.Revision ? Moment.FromRevision(Moment.Revision!.Value - 1) : Moment;
+
+    /// <param name="to">The revision of <see cref="To"/>.</param>
+    /// <param name="unchangedSince">See <see cref="RevertCommand.UnchangedSince"/>; null for no condition. An undo has its own.</param>
+    public RevertCommand ToCommand(long to, long? unchangedSince) =>
+        Scope == RevertScope.Revision ? RevertCommand.Undo(Prefix, to + 1) : new RevertCommand(Prefix, to, unchangedSince ?? long.MaxValue, Scope);
+}
 
 /// <summary>Lists changes, compares two moments, and reverts prefixes. Long scans take turns with other work. Thread-safe.</summary>
 /// <remarks>The methods throw <see cref="AccessDeniedException"/> if the caller may read none of the keys, and <see cref="RevisionCompactedException"/> if the
@@ -73,24 +87,31 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     }
 
     /// <summary>Says what a revert would do now.</summary>
-    public async ValueTask<(RevertResponse? Response, Problem? Problem)> PreviewAsync(ServiceCallContext call, ReadOnlyMemory<byte> prefix, Moment to)
+    public async ValueTask<(RevertResponse? Response, Problem? Problem)> PreviewAsync(ServiceCallContext call, RevertQuery query)
     {
-        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, prefix, to);
+        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, query);
+        if (preview?.Conflict is var (key, revision))
+        {
+            string name = Issuers.UntrustedJson.Quote(Encoding.UTF8.GetString(key));
+            string detail = $"Revision {query.Moment} cannot be undone, because revision {revision} has changed the key {name} since.";
+            return (null, new Problem(ProblemType.ConditionFailed, detail) { StoreRevision = preview.Revision });
+        }
+
         return (preview is null ? null : Describe(preview), problem);
     }
 
-    /// <summary>Reverts a prefix, in one revision.</summary>
+    /// <summary>Reverts keys, in one revision.</summary>
     /// <param name="unchangedSince">See <see cref="RevertCommand.UnchangedSince"/>; null for no condition.</param>
-    public async ValueTask<(RevertResponse? Response, Problem? Problem)> RevertAsync(
-        ServiceCallContext call, ReadOnlyMemory<byte> prefix, Moment to, long? unchangedSince)
+    public async ValueTask<(RevertResponse? Response, Problem? Problem)> RevertAsync(ServiceCallContext call, RevertQuery query, long? unchangedSince)
     {
+        Moment to = query.To;
         if (call.Guard?.OnceKey is not null && to.Revision is null)
         {
             return (null, new Problem(ProblemType.InvalidRequest,
                 "With an Idempotency-Key, 'to' must be a revision, because a retry may find another one for a time. Take it from the preview."));
         }
 
-        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, prefix, to);
+        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, query);
 
         // The request may be a retry of a revert that was applied before its target was compacted. Only the state machine knows.
         bool mayBeRetry = problem?.Type == ProblemType.Compacted && call.Guard?.OnceKey is not null;
@@ -104,7 +125,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             return (null, new Problem(ProblemType.InvalidRequest, $"'unchangedSince' must be at least the revision to return to, which is {revision}."));
         }
 
-        RevertCommand command = new(prefix, revision, unchangedSince ?? long.MaxValue);
+        RevertCommand command = query.ToCommand(revision, unchangedSince);
         ChangeOutcome outcome = await store.RevertAsync(call, command, 1 + RequestCost.SeatsOf(preview?.Cost ?? 0), preview?.PutBytes ?? 0);
         KvResult result = outcome.Result;
         return outcome.Problem is null
@@ -147,17 +168,17 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             TimeOf(logged.Attribution.TimeMs), view.IsTimeInDoubt(logged.Revision), logged.CommonPrefix);
     }
 
-    private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(ServiceCallContext call, ReadOnlyMemory<byte> prefix, Moment to)
+    private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(ServiceCallContext call, RevertQuery query)
     {
         using ReadOutcome read = await store.ScanAsync(call, default);
         long revision = 0;
-        if ((read.Problem ?? Resolve(read, to, out revision)) is { } problem)
+        if ((read.Problem ?? Resolve(read, query.Moment, out _) ?? Resolve(read, query.To, out revision)) is { } problem)
         {
             return (null, problem);
         }
 
         call.Audit?.Since = revision;
-        RevertPreview preview = new(read.Reader!, prefix, revision);
+        RevertPreview preview = new(read.Reader!, query.ToCommand(revision, unchangedSince: null));
         int maxCost = read.View!.Limits.MaxRequestCost;
         await RunAsync(call, () => preview.Step() && preview.Cost <= maxCost);
         return preview.Cost <= maxCost ? (preview, null) : (null, OutcomeMapper.TooCostly(maxCost) with { IsOfThisNode = true });

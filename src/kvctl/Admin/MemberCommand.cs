@@ -65,7 +65,15 @@ internal static class MemberCommand
             string added = name.GetValue(session);
             MemberChangeResponse done = await session.Client.Members.AddAsync(added, peer.GetValue(session)!, client.GetValue(session),
                 !learner.GetValue(session), force.GetValue(session), zone.GetValue(session), cancellationToken);
-            PrintChange(session, done, $"{added} (id {done.Id}) was added");
+            string text = $"{added} (id {done.Id}) was added";
+            if (force.GetValue(session))
+            {
+                // Without --force, only a node that already runs can be added.
+                string start = await DescribeStartAsync(session, done, added, peer.GetValue(session)!, old: null, cancellationToken);
+                text += $". If it does not run yet, start it with an empty data directory:\n{start}";
+            }
+
+            PrintChange(session, done, text);
             return ExitCode.Ok;
         });
         return command;
@@ -175,39 +183,65 @@ internal static class MemberCommand
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string old = member.GetValue(session);
-            string added = name.GetValue(session) ?? old;
+            string added = name.GetValue(session) ?? await NameOfAsync(session, old, cancellationToken);
             MemberChangeResponse done = await session.Client.Members.ReplaceAsync(old, added, peer.GetValue(session)!, force.GetValue(session),
                 zone.GetValue(session), cancellationToken);
-            string zoneFlag = done.Members?.FirstOrDefault(one => one.Id == done.Id)?.Zone is { } given ? $"--zone {TerminalEscaper.Line(given)} " : "";
-            string join = await FindJoinAddressAsync(session, old, added, cancellationToken);
-            string listen = join.StartsWith("https:") ? "https://ADDRESS:PORT --tls-cert FILE --tls-key FILE --tls-client-ca FILE"
-                : "http://ADDRESS:PORT";
-            PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n"
-                + $"  raftstore --name {added} --data DIRECTORY --listen {listen} {zoneFlag}"
-                + $"--join {join} {RestoredCluster.PeerFlags(peer.GetValue(session)!)}"
+            string start = await DescribeStartAsync(session, done, added, peer.GetValue(session)!, old, cancellationToken);
+            PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n{start}"
                 + (added == old ? "\nIf it was started with --cluster or --discover, that command works too." : ""));
             return ExitCode.Ok;
         });
         return command;
     }
 
-    /// <summary>The client address of a healthy member that remains in the cluster, for the new node's <c>--join</c>.</summary>
-    private static async Task<string> FindJoinAddressAsync(Session session, string old, string added, CancellationToken cancellationToken)
+    /// <summary>The name of a member that the user gave by name or by id.</summary>
+    private static async Task<string> NameOfAsync(Session session, string member, CancellationToken cancellationToken)
     {
+        if (!member.All(char.IsAsciiDigit))
+        {
+            return member;
+        }
+
+        ClusterStatus cluster = await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
+        return cluster.Members.FirstOrDefault(known => $"{known.Id}" == member)?.Name ?? member;
+    }
+
+    /// <summary>The command that starts a new member, with the protections that the running members have.</summary>
+    /// <param name="old">The name or id of the member that leaves; null for none.</param>
+    private static async Task<string> DescribeStartAsync(
+        Session session, MemberChangeResponse done, string name, string peer, string? old, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<MemberRow> rows = [];
+        bool needsToken = false;
         try
         {
-            ClusterStatus cluster = await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
-            ClusterMember? staying = cluster.Members.FirstOrDefault(member =>
-                member is { Healthy: true, Client.Length: > 0 } && member.Id != old && member.Name != old && member.Name != added);
-            return staying?.Client ?? FirstEndpoint();
+            rows = (await ClusterView.TakeAsync(session, cancellationToken)).Rows;
+            needsToken = await session.Client.Auth.IsEnabledAsync(cancellationToken);
         }
         catch (RaftStoreException)
         {
-            // The membership change has succeeded. If the member list is unavailable, suggest joining through the first endpoint.
-            return FirstEndpoint();
+            // The membership change has succeeded, so the command must not fail.
+            session.Note("the other nodes did not say how they are protected, so this command may lack flags");
         }
 
-        string FirstEndpoint() => session.Endpoints[0].GetLeftPart(UriPartial.Authority);
+        ClusterMember? staying = rows.Select(row => row.Member).FirstOrDefault(member =>
+            member is { Healthy: true, Client.Length: > 0 } && member.Id != old && member.Name != old && member.Name != name);
+        string join = staying?.Client ?? session.Endpoints[0].GetLeftPart(UriPartial.Authority);
+        bool hasPeerTls = rows.SelectMany(row => row.Status?.Certificates ?? []).Any(certificate => certificate.For == "nodes");
+        bool hasClientTls = join.StartsWith("https:");
+        bool isLoopback = Uri.TryCreate(join, UriKind.Absolute, out Uri? address) && address.IsLoopback;
+        string?[] flags =
+        [
+            $"--name {name} --data DIRECTORY",
+            rows.Any(row => row.Status?.DataKeys is not null) ? "--data-key-file FILE" : null,
+            hasClientTls ? "--listen https://ADDRESS:PORT --tls-cert FILE --tls-key FILE --tls-client-ca FILE" : "--listen http://ADDRESS:PORT",
+            hasPeerTls && !hasClientTls && !isLoopback ? "--insecure" : null,
+            done.Members?.FirstOrDefault(member => member.Id == done.Id)?.Zone is { } zone ? $"--zone {TerminalEscaper.Line(zone)}" : null,
+            needsToken ? "--join-token-file FILE" : null,
+            $"--join {join}",
+            RestoredCluster.PeerFlags(peer, hasPeerTls),
+        ];
+        return $"  raftstore {string.Join(' ', flags.OfType<string>())}\nAlso give it the other nodes' settings, such as --tls-client-auth or --backup-to.";
     }
 
     /// <summary>Gets the members. A partitioned node knows no leader, so the other endpoints are tried too.</summary>

@@ -25,14 +25,41 @@ internal static class SettingsCommand
             Description = "A setting of docs/reference/settings.md and its new value: bytes as 1073741824 or 1GiB, times as 500ms, 10s, 5m or 1h.",
             Arity = ArgumentArity.OneOrMore,
         };
-        var set = new Command("set", "Changes one or more settings atomically, then shows them all.") { changes };
+        var yes = new YesOption();
+        var set = new Command("set", "Changes one or more settings atomically, then shows them all. On a terminal, it asks before it shortens the history.")
+        {
+            changes, yes,
+        };
         set.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            Print(session, await session.Client.Maintenance.ChangeSettingsAsync(Parse(session.Parsed.GetValue(changes) ?? []), cancellationToken));
+            Dictionary<string, string> wanted = Parse(session.Parsed.GetValue(changes) ?? []);
+            if (await ShortensHistoryAsync(session, wanted, cancellationToken)
+                && !await yes.ConfirmHistoryLossAsync(session, "any history beyond the new limit", cancellationToken))
+            {
+                return ExitCode.NotFound;
+            }
+
+            Print(session, await session.Client.Maintenance.ChangeSettingsAsync(wanted, cancellationToken));
             return ExitCode.Ok;
         });
         command.Subcommands.Add(set);
         return command;
+    }
+
+    private static async Task<bool> ShortensHistoryAsync(Session session, Dictionary<string, string> changes, CancellationToken cancellationToken)
+    {
+        // A quota of 0 is the largest that the memory allows.
+        Dictionary<string, string> limits = changes.Where(change => change.Key.StartsWith("history") || change is { Key: "quotaBytes", Value: not "0" })
+            .ToDictionary();
+        if (limits.Count == 0)
+        {
+            return false;
+        }
+
+        ClusterSettings current = await session.Client.Maintenance.SettingsAsync(session.Consistency, cancellationToken);
+        return current.All.Any(setting => limits.TryGetValue(setting.Key, out string? value) && LimitOf(value) < LimitOf(setting.Value));
+
+        static long LimitOf(string value) => Digits.TryParse(value, out long limit) || ApiDuration.TryParse(value, out limit) ? limit : long.MaxValue;
     }
 
     /// <summary>Splits <c>NAME=VALUE</c>. Only the server knows which names and values are valid.</summary>

@@ -8,19 +8,22 @@ namespace RaftStore.Kvctl.Admin;
 /// <summary><c>kvctl status</c>: prints a table of all members. Each row combines the member's own status with the leader's view of that member.</summary>
 internal static class StatusCommand
 {
-    /// <summary>The columns to omit on a narrow terminal, least useful first.</summary>
-    private static readonly string[] OptionalColumns =
-        ["state hash", "applied", "leader", "term", "commit", "version", "revision", "keys", "address", "lag", "priority"];
+    /// <summary>The columns that only <c>--wide</c> shows.</summary>
+    private static readonly string[] WideColumns = ["term", "leader", "commit", "applied", "revision", "keys", "state hash"];
 
     public static Command Create()
     {
-        var command = new Command("status", "Shows the members and their health. That includes their role, zone, lag and version, the memory use, and which "
-            + "zone's loss the cluster survives. A narrow terminal gets fewer columns; -o json has everything. Exits with 4 if there is no leader.");
-        command.SetAction(isWrite: false, RunAsync);
+        var wide = new FlagOption("--wide", "Also show terms, log positions, keys, state hashes and the use of memory.");
+        var command = new Command("status", "Shows the members and their health. That includes their role, zone, lag and version, and which zone's loss the "
+            + "cluster survives. -o json has everything. Exits with 4 if there is no leader.")
+        {
+            wide,
+        };
+        command.SetAction(isWrite: false, (session, cancellationToken) => RunAsync(session, wide.GetValue(session), cancellationToken));
         return command;
     }
 
-    private static async Task<int> RunAsync(Session session, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(Session session, bool isWide, CancellationToken cancellationToken)
     {
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (!view.HasReachableNode && !session.IsJson)
@@ -38,9 +41,13 @@ internal static class StatusCommand
         else
         {
             session.Print(view.Headline + "\n");
-            TablePrinter.Print(session.Io, Headings(view), view.Rows.Select(row => Cells(row, view)), OptionalColumns);
+            PrintTable(session, view, isWide);
             PlacementFormatter.PrintSummary(session, view.Cluster);
-            PrintMemory(session, view);
+            if (isWide)
+            {
+                PrintMemory(session, view);
+            }
+
             PrintDataKeys(session, view);
             LearnerNotes.Print(session, view.Cluster);
         }
@@ -66,6 +73,15 @@ internal static class StatusCommand
         session.Note($"{ClusterView.Describe(view.ForeignNodes)}. Correct the endpoints"
             + (session.ClusterId is null ? ", or say which cluster you mean with --cluster-id" : ""));
         return code == ExitCode.Ok && session.ClusterId is null ? ExitCode.Usage : code;
+    }
+
+    private static void PrintTable(Session session, ClusterView view, bool isWide)
+    {
+        string[] headings = Headings(view);
+        string[] omittedIfNarrow = isWide ? [] : ["address", "priority", "version", "lag"];
+        TablePrinter.Print(session.Io, Shown(headings), view.Rows.Select(row => Shown(Cells(row, view))), omittedIfNarrow);
+
+        string[] Shown(string[] cells) => [.. cells.Where((_, column) => isWide || !WideColumns.Contains(headings[column]))];
     }
 
     /// <summary>Prints the memory use of the member that is closest to its budget. Showing one member is enough, because all members hold the same

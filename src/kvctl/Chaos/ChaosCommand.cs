@@ -8,8 +8,6 @@ namespace RaftStore.Kvctl.Chaos;
 /// <summary><c>kvctl chaos</c>: injects faults into nodes that run with <c>--enable-fault-injection</c>, and heals those faults.</summary>
 internal static class ChaosCommand
 {
-    private const string NodeHelp = "A node: its name, the number of a node of scripts/cluster.sh, or its id.";
-
     public static Command Create() =>
         new("chaos",
             "Injects network, disk and clock faults. The nodes must run with --enable-fault-injection, as scripts/cluster.sh starts them. A fault lasts until "
@@ -52,7 +50,7 @@ internal static class ChaosCommand
 
     private static Command CreateIsolate()
     {
-        var node = new TextArgument("NODE", NodeHelp);
+        var node = new TextArgument("NODE", ChaosNodes.Help);
         var command = new Command("isolate", "Partitions a node from all others.") { node };
         SetAction(command, (session, nodes, plan) =>
         {
@@ -85,8 +83,8 @@ internal static class ChaosCommand
 
     private static Command CreateOneway()
     {
-        var from = new TextArgument("FROM", NodeHelp);
-        var to = new TextArgument("TO", NodeHelp);
+        var from = new TextArgument("FROM", ChaosNodes.Help);
+        var to = new TextArgument("TO", ChaosNodes.Help);
         var command = new Command("oneway", "Drops messages from one node to another, but not in the other direction.") { from, to };
         SetAction(command, (session, nodes, plan) =>
         {
@@ -125,7 +123,7 @@ internal static class ChaosCommand
 
     private static Command CreateStall()
     {
-        var node = new TextArgument("NODE", NodeHelp);
+        var node = new TextArgument("NODE", ChaosNodes.Help);
         var stall = new Argument<string>("DURATION")
         {
             Description = "How long to delay each write to its log, such as 3s; at most 10m.",
@@ -145,7 +143,7 @@ internal static class ChaosCommand
 
     private static Command CreateSkew()
     {
-        var node = new TextArgument("NODE", NodeHelp);
+        var node = new TextArgument("NODE", ChaosNodes.Help);
         var factor = new TextArgument("FACTOR", "The speed of its clock, from 0.1 to 10. 1 is normal.");
         var command = new Command("skew", "Makes a node's clock fast or slow.") { node, factor };
         double ClockFactor(Session session) => Factor(factor.GetValue(session));
@@ -167,7 +165,8 @@ internal static class ChaosCommand
         {
             ChaosNodes all = await ChaosNodes.FindAsync(session, cancellationToken);
             IReadOnlyList<ChaosNode> chosen = Chosen(all, session.Parsed.GetValue(nodes));
-            string?[] problems = await Task.WhenAll(chosen.Select(node => TryHealAsync(session, node, cancellationToken)));
+            string?[] problems = await Task.WhenAll(
+                chosen.Select(node => node.TryAsync(address => session.Client.Faults.HealAsync(address, cancellationToken))));
             foreach ((ChaosNode node, string? problem) in chosen.Zip(problems).Where(done => done.Second is not null))
             {
                 session.Note($"{node.Name} may still have faults: {problem}");
@@ -182,24 +181,6 @@ internal static class ChaosCommand
             return ExitCode.Unavailable;
         });
         return command;
-    }
-
-    private static async Task<string?> TryHealAsync(Session session, ChaosNode node, CancellationToken cancellationToken)
-    {
-        try
-        {
-            if (node.Address is null)
-            {
-                return "its client address is not known";
-            }
-
-            await session.Client.Faults.HealAsync(node.Address, cancellationToken);
-            return null;
-        }
-        catch (RaftStoreException refused) when (!refused.IsDenied)
-        {
-            return (refused.Detail ?? refused.Message).TrimEnd('.');
-        }
     }
 
     /// <summary>Sets a command's action to inject faults.</summary>

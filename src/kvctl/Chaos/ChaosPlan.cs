@@ -53,7 +53,8 @@ internal sealed class ChaosPlan
             .. _drops.Values.Select(drops => (drops.Node, new FaultChange { To = drops.To, From = drops.From, Drop = true })),
             .. _nodeFaults,
         ];
-        string?[] problems = await Task.WhenAll(requests.Select(request => TryAsync(client, request.Node, request.Change, cancellationToken)));
+        string?[] problems = await Task.WhenAll(
+            requests.Select(request => request.Node.TryAsync(address => client.Faults.ChangeAsync(address, request.Change, cancellationToken))));
         var errors = requests.Zip(problems).Where(done => done.Second is not null).ToDictionary(done => done.First.Node, done => done.Second!);
         (ChaosNode From, ChaosNode To)[] open = [.. _cuts.Where(cut => errors.ContainsKey(cut.From) && errors.ContainsKey(cut.To))];
         IEnumerable<ChaosNode> failed =
@@ -63,24 +64,6 @@ internal sealed class ChaosPlan
             .. failed.Distinct().GroupBy(node => errors[node], node => node.Name).Select(group => $"{string.Join(", ", group)}: {group.Key}"),
             .. isAnyDone ? open.Select(cut => $"messages from {cut.From.Name} to {cut.To.Name} are not cut") : [],
         ], isAnyDone);
-    }
-
-    private static async Task<string?> TryAsync(RaftStoreClient client, ChaosNode node, FaultChange change, CancellationToken cancellationToken)
-    {
-        if (node.Address is null)
-        {
-            return "its client address is not known";
-        }
-
-        try
-        {
-            await client.Faults.ChangeAsync(node.Address, change, cancellationToken);
-            return null;
-        }
-        catch (RaftStoreException refused) when (!refused.IsDenied)
-        {
-            return (refused.Detail ?? refused.Message).TrimEnd('.');
-        }
     }
 
     private (ChaosNode Node, List<string> To, List<string> From) Of(ChaosNode node)

@@ -112,7 +112,7 @@ internal sealed class CheckCharts
             $"<line stroke=\"var(--bad)\" stroke-width=\"3\" x1=\"{N(X(from))}\" x2=\"{N(Math.Max(X(to), X(from) + 2))}\" y1=\"{RateTop - 3}\" "
             + $"y2=\"{RateTop - 3}\"/>");
         svg.Append(CultureInfo.InvariantCulture,
-            $"<text x=\"{N(Math.Clamp(middle, Left + 260, Left + Width - 130))}\" y=\"14\" text-anchor=\"middle\" style=\"fill:var(--bad)\">longest "
+            $"<text x=\"{N(Math.Clamp(middle, Left + 320, Left + Width - 130))}\" y=\"14\" text-anchor=\"middle\" style=\"fill:var(--bad)\">longest "
             + $"time without a write: {(to - from) / 1000} ms</text>\n");
     }
 

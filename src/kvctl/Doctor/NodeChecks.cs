@@ -115,7 +115,7 @@ internal static class NodeChecks
 
     public static IEnumerable<Finding> Memory(ClusterDiagnostics cluster)
     {
-        const string Advice = "Raise its --max-memory, or delete keys. kvctl status shows what uses the memory.";
+        const string Advice = "Raise its --max-memory, or delete keys. kvctl status --wide shows what uses the memory.";
         const string MatchVoters = "Restart it with as much --max-memory as the voters have.";
         foreach (ClusterMember small in cluster.View.Rows.Select(row => row.Member).OfType<ClusterMember>().Where(member => member.TooSmall == true))
         {

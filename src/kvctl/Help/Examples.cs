@@ -25,8 +25,14 @@ internal static class Examples
         # Read it while the cluster has no quorum
         kvctl get config/color --consistency stale
 
+        # Change a value in your editor
+        kvctl edit config/web
+
         # Delete a key
         kvctl del config/color
+
+        # See which keys a deletion would take
+        kvctl del --prefix jobs/ --dry-run
 
         # Delete all keys with a prefix
         kvctl del --prefix jobs/
@@ -61,6 +67,12 @@ internal static class Examples
         # Compare two revisions
         kvctl diff config/ --from 41 --to 42
 
+        # Take back revision 42, and nothing else
+        kvctl undo 42
+
+        # Give one key the value that it had an hour ago
+        kvctl revert config/color --exact --to 1h
+
         # Undo the last ten minutes, including deletes
         kvctl revert config/ --to 10m
 
@@ -85,6 +97,9 @@ internal static class Examples
         # Show the time left and the keys of lease 42
         kvctl lease get 42
 
+        # See who holds the locks below jobs/, and who waits
+        kvctl locks jobs/
+
         # Run a script on only one machine at a time
         kvctl lock backup -- ./backup.sh
 
@@ -96,6 +111,9 @@ internal static class Examples
 
         # Show the current context's cluster, or the local one
         kvctl status
+
+        # Also show terms, log positions and memory
+        kvctl status --wide
 
         # Show another cluster, as JSON
         kvctl status --endpoints http://10.0.0.1:7400 -o json
@@ -361,8 +379,8 @@ internal static class Examples
         # Separate nodes 1 and 2 from node 3
         kvctl chaos partition 1,2 3
 
-        # Cut n1 off
-        kvctl chaos isolate n1
+        # Cut the leader off
+        kvctl chaos isolate leader
 
         # Cut zone a off
         kvctl chaos zone a

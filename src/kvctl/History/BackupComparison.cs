@@ -32,10 +32,10 @@ internal sealed class BackupComparison
     /// <summary>Lists the prefix, and compares it with the backup. Needs no history.</summary>
     /// <param name="backup">The prefix's keys in the backup, in order.</param>
     public static async Task<BackupComparison> ReadAsync(
-        RaftStoreClient client, byte[] prefix, IReadOnlyList<StoreEntry> backup, CancellationToken cancellationToken)
+        RaftStoreClient client, KeyRange range, IReadOnlyList<StoreEntry> backup, CancellationToken cancellationToken)
     {
         BackupComparison comparison = new();
-        IAsyncEnumerable<StoreEntry> stored = client.ListPagesAsync(KeyRange.Prefix(prefix), options: null, cancellationToken).SelectMany(page =>
+        IAsyncEnumerable<StoreEntry> stored = client.ListPagesAsync(range, options: null, cancellationToken).SelectMany(page =>
         {
             comparison.Revision = page.Revision;
             return page.Entries;

@@ -10,7 +10,7 @@ using RaftStore.Raft;
 namespace RaftStore.Kvctl.History;
 
 /// <summary><c>kvctl revert --from-backup</c>: restores the backup in this process, and writes the keys of the prefix that differ from it.</summary>
-internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, IDisposable
+internal sealed class BackupRevert(Session session, KeyRange range) : IRevert, IDisposable
 {
     /// <summary>How often a step is sent if only keys with a lease make its conditions fail.</summary>
     private const int MaxAttempts = 10;
@@ -41,7 +41,7 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
         ClusterId? chosen = options.SourceCluster(session);
 
         // Fail now if the cluster is down or the prefix is forbidden, and not after the download.
-        await session.Client.CountAsync(KeyRange.Prefix(prefix), cancellationToken: cancellationToken);
+        await session.Client.CountAsync(range, cancellationToken: cancellationToken);
         string? own = (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).ClusterId;
         bool isOwn = chosen is null || chosen.ToString() == own;
         if (isOwn)
@@ -52,7 +52,7 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
         BackupCatalog catalog =
             await Task.Run(() => chosen is null ? OwnCatalog(archive, own) : ArchiveOptions.Catalogs(archive, chosen)[0], cancellationToken);
         long revision = await Task.Run(() => Load(archive, catalog, to, cancellationToken), cancellationToken);
-        _previewed = await BackupComparison.ReadAsync(session.Client, prefix, _backup, cancellationToken);
+        _previewed = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
         if (isOwn && to.Time is { } time && revision == catalog.LastRevision && revision < _previewed.Revision)
         {
             // No archived change is later than the time, so the changes that were not archived may be earlier.
@@ -149,7 +149,8 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
         RestoredStore restored = archive.Restore(catalog, point, ArchiveOptions.Progress(session, files, cancellationToken));
         using Kv.Store.KvStore store = restored.Store;
         using Kv.Reads.KvReader reader = store.OpenReader()!;
-        _backup = [.. reader.Read(new Kv.RangeQuery(Kv.KeyRange.Prefix(prefix))).Items()
+        Kv.KeyRange keys = range.IsOneKey ? Kv.KeyRange.Only(range.Start.Memory) : Kv.KeyRange.Prefix(range.Start.Memory);
+        _backup = [.. reader.Read(new Kv.RangeQuery(keys)).Items()
             .Select(item => new StoreEntry(item.Key, item.Value) { Lease = item.Lease })];
         foreach (string warning in restored.Warnings)
         {
@@ -158,7 +159,7 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
 
         if (!session.IsJson)
         {
-            session.Note($"revision {reader.View.Revision} of cluster {catalog.Cluster} has {TextFormat.Count(_backup.Count, "key")} with this prefix");
+            session.Note($"revision {reader.View.Revision} of cluster {catalog.Cluster} has {TextFormat.Count(_backup.Count, "key")} to compare");
         }
 
         return reader.View.Revision;
@@ -168,7 +169,7 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
     private async Task<long?> WriteAsync(BatchWriter batches, CancellationToken cancellationToken)
     {
         // The conditions of a step cover only its own keys. This covers the whole prefix, for as long as the user took to answer.
-        BackupComparison now = await BackupComparison.ReadAsync(session.Client, prefix, _backup, cancellationToken);
+        BackupComparison now = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
         if (now.LastPut > _previewed.Revision || now.PermanentKeys != _previewed.PermanentKeys || !now.IsRestOf(_previewed, done: 0))
         {
             return null;
@@ -188,7 +189,7 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
                     break;
                 }
 
-                now = await BackupComparison.ReadAsync(session.Client, prefix, _backup, cancellationToken);
+                now = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
                 if (now.IsRestOf(_previewed, done + count))
                 {
                     // The step was applied, but its response was lost.

@@ -62,14 +62,13 @@ internal static class DiffCommand
     /// <param name="start">The object's other members, without the closing brace.</param>
     public static async Task PrintJsonAsync(Session session, string start, IAsyncEnumerable<EntryDifference> differences, bool withValues)
     {
-        string? head = start + ",\"changes\":[";
+        JsonArrayPrinter json = new(session, start + ",\"changes\":");
         await foreach (EntryDifference difference in differences)
         {
-            session.Print((head ?? ",") + Json.Serialize(DifferenceOutput.Of(difference, withValues), HistoryJson.Default.DifferenceOutput));
-            head = null;
+            json.Add(Json.Serialize(DifferenceOutput.Of(difference, withValues), HistoryJson.Default.DifferenceOutput));
         }
 
-        session.Print(head + "]}\n");
+        json.End();
     }
 
     private static async Task SummarizeAsync(Session session, IAsyncEnumerable<EntryDifference> differences, long from, long to)

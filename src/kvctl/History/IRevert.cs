@@ -20,7 +20,8 @@ internal interface IRevert
 }
 
 /// <summary>A revert that the nodes carry out, from their own history.</summary>
-internal sealed class HistoryRevert(IHistoryClient history, byte[] prefix, RevertResult preview) : IRevert
+/// <param name="undone">The one revision to take back; null to take back all that follow the preview's target.</param>
+internal sealed class HistoryRevert(IHistoryClient history, KeyRange range, RevertResult preview, long? undone = null) : IRevert
 {
     /// <inheritdoc/>
     public RevertResult Preview => preview;
@@ -36,7 +37,7 @@ internal sealed class HistoryRevert(IHistoryClient history, byte[] prefix, Rever
             To = Moment.FromRevision(preview.To),
             PageSize = preview.Leased > 0 ? ListOptions.MaxPageSize : Math.Min(count, ListOptions.MaxPageSize),
         };
-        return history.DiffAsync(KeyRange.Prefix(prefix), Moment.FromRevision(preview.Revision), options, cancellationToken)
+        return history.DiffAsync(range, Moment.FromRevision(undone ?? preview.Revision), options, cancellationToken)
             .Where(change => change is { Before: null or { Lease: 0 }, After: null or { Lease: 0 } });
     }
 
@@ -44,7 +45,13 @@ internal sealed class HistoryRevert(IHistoryClient history, byte[] prefix, Rever
     public Task<RevertResult> ApplyAsync(CancellationToken cancellationToken)
     {
         // kvctl opens no session. With a key, a revert that outlasts the node's request timeout can be retried until its result is known.
-        RevertOptions options = new() { UnchangedSince = preview.Revision, IdempotencyKey = $"revert-{Guid.NewGuid():n}" };
-        return history.RevertAsync(prefix, Moment.FromRevision(preview.To), options, cancellationToken);
+        string once = $"revert-{Guid.NewGuid():n}";
+        if (undone is { } revision)
+        {
+            return history.UndoAsync(revision, range.Start, new RevertOptions { IdempotencyKey = once }, cancellationToken);
+        }
+
+        RevertOptions options = new() { UnchangedSince = preview.Revision, IdempotencyKey = once };
+        return history.RevertAsync(range, Moment.FromRevision(preview.To), options, cancellationToken);
     }
 }

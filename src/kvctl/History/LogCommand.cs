@@ -5,49 +5,55 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.History;
 
-/// <summary><c>kvctl log [PREFIX]</c>: who changed what and when, newest first.</summary>
-internal static class LogCommand
+/// <summary>One revision in a log.</summary>
+/// <param name="Output">Its text, or its JSON with <c>-o json</c>.</param>
+internal readonly record struct LogLine(long Revision, ChangeInfo? Info, string Output);
+
+/// <summary>Lists who changed what and when, newest first: <c>kvctl log</c> for a prefix, and <c>kvctl history</c> for one key with its values.</summary>
+internal sealed class LogCommand
 {
     /// <summary>The default limit on a terminal, so that the newest revisions do not scroll away.</summary>
     private const int TerminalRevisions = 20;
 
+    private readonly MomentOption _since = new("--since", "Show only the revisions after this revision, age (10m) or time (2026-03-01T12:00:00Z).");
+    private readonly MomentOption _until = new("--until", "Show only the revisions up to this moment.");
+    private readonly NumberOption<long> _limit =
+        SharedOptions.Limit($"Stop after this many revisions. Default: {TerminalRevisions} on a terminal, otherwise all.");
+
     public static Command Create()
     {
+        LogCommand log = new();
         var prefix = new OptionalArgument("PREFIX", "Show the keys that begin with this. Default: all.");
-        var since = new MomentOption("--since", "Show only the revisions after this revision, age (10m) or time (2026-03-01T12:00:00Z).");
-        var until = new MomentOption("--until", "Show only the revisions up to this moment.");
-        NumberOption<long> limit = SharedOptions.Limit($"Stop after this many revisions. Default: {TerminalRevisions} on a terminal, otherwise all.");
         var changes = new NumberOption<int>("--changes", "Name at most this many keys of each revision.", 5) { Max = ListOptions.MaxPageSize };
         var deletes = new NumberOption<int>("--min-deletes", "Show only the revisions that deleted at least this many keys.");
         var command = new Command("log", "Lists who changed what and when, newest first. Each revision has its number, its time in UTC, its author and its "
-            + "changes. A question mark follows a time that is in doubt. To undo revision 42, run kvctl revert PREFIX --to 41.")
+            + "changes. A question mark follows a time that is in doubt. To take back revision 42, run kvctl undo 42.")
         {
-            prefix, since, until, limit, changes, deletes,
+            prefix, log._since, log._until, log._limit, changes, deletes,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string text = prefix.GetValue(session) ?? "";
-            (KeyRange range, int maxChanges) = (KeyRange.Prefix(session.PrefixBytes(text)), changes.GetRequiredValue(session));
-            long max = limit.GetValue(session) ?? (session.Io.IsOutputTerminal && !session.IsJson ? TerminalRevisions : long.MaxValue);
-            int minDeletes = deletes.GetValue(session) ?? 0;
-            (long? first, long? last) = (await since.ResolveAsync(session, cancellationToken), await until.ResolveAsync(session, cancellationToken));
+            KeyRange range = KeyRange.Prefix(session.PrefixBytes(text));
+            Bounds bounds = await log.ResolveAsync(session, cancellationToken);
             LogOptions options = new()
             {
-                Since = first is null ? null : Moment.FromRevision(first.Value),
-                Until = first > last ? throw new UsageException("--since must come before --until") : last is null ? null : Moment.FromRevision(last.Value),
-                MaxChanges = maxChanges,
-                MinDeletes = minDeletes,
-                PageSize = (int)Math.Min(max, ListOptions.MaxPageSize),
+                Since = bounds.Since is { } since ? Moment.FromRevision(since) : null,
+                Until = bounds.Until is { } until ? Moment.FromRevision(until) : null,
+                MaxChanges = changes.GetRequiredValue(session),
+                MinDeletes = deletes.GetValue(session) ?? 0,
+                PageSize = (int)Math.Min(bounds.Limit, ListOptions.MaxPageSize),
                 Consistency = session.Consistency,
             };
-            (long count, long oldest) = await PrintAsync(session, session.Client.History.LogAsync(range, options, cancellationToken), max, text);
-            if (count == max)
+            IAsyncEnumerable<LogLine> lines = session.Client.History.LogAsync(range, options, cancellationToken).Select(one => ToLine(session, one, text));
+            long count = await PrintAsync(session, lines, bounds.Limit, "revisions", () => "");
+            if (count == bounds.Limit)
             {
-                session.Note($"stopped after {TextFormat.Count(count, "revision")}. For older ones, add --until {oldest - 1}, or raise --limit");
                 return ExitCode.Ok;
             }
 
-            long compacted = first is null ? (await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)).CompactedRevision : 0;
+            long compacted = bounds.Since is null
+                ? (await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)).CompactedRevision : 0;
             if (compacted > 1 || count == 0)
             {
                 session.Note((count == 0 ? "no changes" : "the history ends here") + (compacted > 1 ? $"; revisions up to {compacted} are compacted" : ""));
@@ -58,26 +64,82 @@ internal static class LogCommand
         return command;
     }
 
-    /// <returns>How many revisions were printed, and the last one.</returns>
-    private static async Task<(long Count, long Oldest)> PrintAsync(Session session, IAsyncEnumerable<RevisionSummary> revisions, long limit, string prefix)
+    public static Command CreateHistory()
     {
-        const string JsonStart = """{"revisions":[""";
-        using DoubtNotes doubts = new(session.Io);
-        (long count, long oldest) = (0, 0);
-        await foreach (RevisionSummary revision in revisions)
+        LogCommand log = new();
+        var key = new TextArgument("KEY", "The key.");
+        var command = new Command("history", "Prints the log of one key, with its values. Each line has a revision, a version or 'deleted', the value, the "
+            + "time and the author, separated by tabs.")
         {
-            doubts.Add(oldest = revision.Revision, revision.Info);
-            session.Print(!session.IsJson ? ToText(revision, prefix)
-                : (count == 0 ? JsonStart : ",") + Json.Serialize(RevisionOutput.Of(revision), HistoryJson.Default.RevisionOutput));
+            key, log._since, log._until, log._limit,
+        };
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
+        {
+            string name = key.GetValue(session);
+            KeyHistory history = new(session, Session.KeyBytes("key", name));
+            Bounds bounds = await log.ResolveAsync(session, cancellationToken);
+            IAsyncEnumerable<LogLine> lines = history.ListAsync(bounds.Since, bounds.Until, cancellationToken);
+            long count = await PrintAsync(session, lines, bounds.Limit, "versions", () => $",\"compacted\":{(history.IsCompacted ? "true" : "false")}");
+            if (history.IsCompacted)
+            {
+                session.Note("older history was compacted");
+            }
+            else if (count == 0)
+            {
+                session.Note(bounds is { Since: null, Until: null } ? $"no such key: {TerminalEscaper.Line(name)}" : "no changes");
+                await PrefixHint.TryNoteAsync(session, name, "log", cancellationToken);
+            }
+
+            return count > 0 ? ExitCode.Ok : ExitCode.NotFound;
+        });
+        return command;
+    }
+
+    private async Task<Bounds> ResolveAsync(Session session, CancellationToken cancellationToken)
+    {
+        long limit = _limit.GetValue(session) ?? (session.Io.IsOutputTerminal && !session.IsJson ? TerminalRevisions : long.MaxValue);
+        long? since = await _since.ResolveAsync(session, cancellationToken);
+        long? until = await _until.ResolveAsync(session, cancellationToken);
+        if (since > until)
+        {
+            throw new UsageException("--since must come before --until");
+        }
+
+        return new Bounds(since, until, limit);
+    }
+
+    /// <param name="jsonName">The name of the array in JSON.</param>
+    /// <param name="jsonEnd">Gives the members after the array.</param>
+    /// <returns>How many revisions were printed.</returns>
+    private static async Task<long> PrintAsync(Session session, IAsyncEnumerable<LogLine> lines, long limit, string jsonName, Func<string> jsonEnd)
+    {
+        JsonArrayPrinter? json = session.IsJson ? new(session, $"{{\"{jsonName}\":") : null;
+        Action<string> print = json is null ? session.Print : json.Add;
+        using DoubtNotes doubts = new(session.Io);
+        long count = 0;
+        long oldest = 0;
+        await foreach (LogLine line in lines)
+        {
+            oldest = line.Revision;
+            doubts.Add(line.Revision, line.Info);
+            print(line.Output);
             if (++count == limit)
             {
                 break;
             }
         }
 
-        session.Print(session.IsJson ? (count == 0 ? JsonStart : "") + "]}\n" : "");
-        return (count, oldest);
+        json?.End(jsonEnd());
+        if (count == limit)
+        {
+            session.Note($"stopped after {TextFormat.Count(count, "revision")}. For older ones, add --until {oldest - 1}, or raise --limit");
+        }
+
+        return count;
     }
+
+    private static LogLine ToLine(Session session, RevisionSummary revision, string prefix) => new(revision.Revision, revision.Info,
+        session.IsJson ? Json.Serialize(RevisionOutput.Of(revision), HistoryJson.Default.RevisionOutput) : ToText(revision, prefix));
 
     private static string ToText(RevisionSummary revision, string prefix)
     {
@@ -97,12 +159,14 @@ internal static class LogCommand
     /// <summary>Says how to see the rest of a large revision, and how to undo a deletion.</summary>
     private static string Hints(RevisionSummary revision, string typedPrefix, long omitted)
     {
-        // The narrowest prefix undoes the fewest other writes. It can only be typed if it needs no escaping.
+        // The common prefix can only be typed if it needs no escaping.
         string common = revision.CommonPrefix.ToString();
         string prefix = common.Length > typedPrefix.Length && TerminalEscaper.Line(revision.CommonPrefix.Span) == common ? common : typedPrefix;
-        (string word, long before) = (TextFormat.ShellWord(prefix), revision.Revision - 1);
-        bool suggestsRevert = prefix.Length > 0 && revision is { Deletes: > 0, Changes: not [{ Kind: KeyChangeKind.Expire }, ..] };
-        return $"    and {omitted} more: kvctl diff {word} --from {before} --to {revision.Revision} --keys-only\n"
-            + (suggestsRevert ? $"    to undo this and the prefix's later changes: kvctl revert {word} --to {before}\n" : "");
+        bool suggestsUndo = revision is { Deletes: > 0, Changes: not [{ Kind: KeyChangeKind.Expire }, ..] };
+        return $"    and {omitted} more: kvctl diff {TextFormat.ShellWord(prefix)} --from {revision.Revision - 1} --to {revision.Revision} --keys-only\n"
+            + (suggestsUndo ? $"    to undo this: kvctl undo {revision.Revision}\n" : "");
     }
+
+    /// <summary>The revisions after <paramref name="Since"/> up to <paramref name="Until"/>; null for no bound.</summary>
+    private sealed record Bounds(long? Since, long? Until, long Limit);
 }

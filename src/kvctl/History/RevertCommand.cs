@@ -9,7 +9,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.History;
 
-/// <summary><c>kvctl revert PREFIX --to MOMENT</c>: puts a prefix back as it was, in one new revision.</summary>
+/// <summary><c>kvctl revert PREFIX --to MOMENT</c> puts a prefix back as it was, and <c>kvctl undo REVISION</c> takes back one revision.</summary>
 internal sealed class RevertCommand
 {
     /// <summary>How many keys the preview shows, so that it fits on a screen or two.</summary>
@@ -18,7 +18,8 @@ internal sealed class RevertCommand
     private readonly TextArgument _prefix = new("PREFIX", "Revert the keys that begin with this; \"\" is every key.");
     private readonly MomentOption _to = new("--to", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to return to.") { Required = true };
     private readonly FlagOption _dryRun = new("--dry-run", "Show the whole diff, and change nothing.");
-    private readonly FlagOption _yes = new("--yes", "Do not ask. Without this, the answer is read from standard input.", "-y");
+    private readonly FlagOption _exact = new("--exact", "Revert only the key of this name, and no longer ones.");
+    private readonly YesOption _yes = new();
 
     private readonly TextOption _fromBackup = new("--from-backup", "TARGET",
         "Take the old values from the automatic backups in the nodes' --backup-to, if the history no longer has them.");
@@ -28,37 +29,65 @@ internal sealed class RevertCommand
     public static Command Create()
     {
         RevertCommand revert = new();
-        var command = new Command("revert", "Undoes changes to a prefix. Puts it back as it was, in one new revision. Shows what it will do, and asks. Keys "
-            + "with a lease are left alone. Exits with 1 if you decline, and with 3 if the prefix changed after the preview.")
+        var command = new Command("revert", "Puts a prefix or a key back as it was at a moment. That is one new revision. Shows what it will do, and asks. "
+            + "Keys with a lease are left alone. Exits with 1 if you decline, and with 3 if the prefix changed after the preview.")
         {
-            revert._prefix, revert._to, revert._dryRun, revert._yes, revert._fromBackup,
+            revert._prefix, revert._to, revert._exact, revert._dryRun, revert._yes, revert._fromBackup,
         };
         revert._archive.AddTo(command);
         command.SetAction(isWrite: true, revert.RunAsync);
         return command;
     }
 
+    public static Command CreateUndo()
+    {
+        RevertCommand undo = new();
+        var number = new Argument<long>("REVISION") { Description = "The revision of the mistake; see kvctl log." };
+        var prefix = new TextOption("--prefix", "P", "Take back only the revision's keys with this prefix.");
+        var command = new Command("undo", "Takes back one revision, and touches no other key. Shows what it will do, and asks. Keys with a lease are left "
+            + "alone. Exits with 1 if you decline, and with 3 if one of the revision's keys has changed since.")
+        {
+            number, prefix, undo._dryRun, undo._yes,
+        };
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
+        {
+            long revision = Numbers.InRange(number.Name, session.Parsed.GetValue(number), min: 1L);
+            byte[] start = session.PrefixBytes(prefix.GetValue(session) ?? "");
+            RevertResult preview = await session.Client.History.PreviewUndoAsync(revision, start, cancellationToken);
+            Wording words = new(
+                Summary: $"undo of revision {revision}",
+                Nothing: $"nothing to undo in revision {revision}; kvctl log shows what changed",
+                Question: $"Undo revision {revision}?",
+                Conflict: $"undo: not applied. One of the keys changed after the preview; see kvctl log --since {preview.Revision}");
+            HistoryRevert revert = new(session.Client.History, KeyRange.Prefix(start), preview, revision);
+            return await undo.ConfirmAsync(session, revert, words, cancellationToken);
+        });
+        return command;
+    }
+
     private async Task<int> RunAsync(Session session, CancellationToken cancellationToken)
     {
-        (byte[] prefix, Moment to) = (session.PrefixBytes(_prefix.GetValue(session)), _to.GetValue(session)!);
+        string name = _prefix.GetValue(session);
+        KeyRange range = _exact.GetValue(session) ? KeyRange.Only(Session.KeyBytes("key", name)) : KeyRange.Prefix(session.PrefixBytes(name));
+        Moment to = _to.GetValue(session)!;
         string? target = _fromBackup.GetValue(session);
         if (target is null && _archive.All.FirstOrDefault(option => session.Parsed.GetResult(option) is { Implicit: false }) is { } stray)
         {
             throw new UsageException($"{stray.Name} needs --from-backup");
         }
 
-        using BackupRevert? backup = target is null ? null : new(session, prefix);
+        using BackupRevert? backup = target is null ? null : new(session, range);
         try
         {
             if (backup is not null)
             {
                 await backup.PrepareAsync(_archive, target!, to, namesAllLeased: _dryRun.GetValue(session), cancellationToken);
-                return await ConfirmAsync(session, backup, cancellationToken);
+                return await ConfirmRevertAsync(session, backup, cancellationToken);
             }
 
             Moment revision = Moment.FromRevision(await MomentOption.ResolveAsync(session, to, cancellationToken));
-            RevertResult preview = await session.Client.History.PreviewRevertAsync(prefix, revision, cancellationToken);
-            return await ConfirmAsync(session, new HistoryRevert(session.Client.History, prefix, preview), cancellationToken);
+            RevertResult preview = await session.Client.History.PreviewRevertAsync(range, revision, cancellationToken);
+            return await ConfirmRevertAsync(session, new HistoryRevert(session.Client.History, range, preview), cancellationToken);
         }
         catch (OperationCanceledException e) when (!e.MayHaveBeenApplied() && backup is not { HasBegun: true })
         {
@@ -80,63 +109,84 @@ internal sealed class RevertCommand
         }
     }
 
-    /// <summary>Shows the preview, asks, and reverts.</summary>
-    private async Task<int> ConfirmAsync(Session session, IRevert revert, CancellationToken cancellationToken)
+    private Task<int> ConfirmRevertAsync(Session session, IRevert revert, CancellationToken cancellationToken)
     {
-        (RevertResult preview, string word) = (revert.Preview, TextFormat.ShellWord(_prefix.GetValue(session)));
-        (bool isFinal, bool asks) = (_dryRun.GetValue(session) || preview.Puts + preview.Deletes == 0, !_yes.GetValue(session));
-        await ShowAsync(session, revert, isFinal, asks, cancellationToken);
+        RevertResult preview = revert.Preview;
+        string word = TextFormat.ShellWord(_prefix.GetValue(session));
+        bool isExact = _exact.GetValue(session);
         if (preview is { To: <= 1, Deletes: > 0 })
         {
             session.Note("the whole store was still empty at that moment");
         }
 
+        if (!isExact && _prefix.GetValue(session) is [.., not '/'] && preview.Puts + preview.Deletes > 0)
+        {
+            session.Note($"this covers every key that begins with {word}. For only the key of that name, add --exact");
+        }
+
+        Wording words = new(
+            Summary: $"from revision {preview.Revision} back to {preview.To}",
+            Nothing: $"nothing to revert from revision {preview.Revision} to {preview.To}; kvctl log shows when the prefix changed",
+            Question: $"Revert {word} to revision {preview.To}?",
+            Conflict: $"revert: not applied. The prefix changed after the preview; see kvctl log {word} --since {preview.Revision}. Then run this again");
+        if (revert is BackupRevert)
+        {
+            words = words with { Inverse = $"revert {word}{(isExact ? " --exact" : "")} --to {preview.Revision}" };
+        }
+
+        return ConfirmAsync(session, revert, words, cancellationToken);
+    }
+
+    /// <summary>Shows the preview, asks, and reverts.</summary>
+    private async Task<int> ConfirmAsync(Session session, IRevert revert, Wording words, CancellationToken cancellationToken)
+    {
+        bool isFinal = _dryRun.GetValue(session) || revert.Preview.Puts + revert.Preview.Deletes == 0;
+        await ShowAsync(session, revert, words, isFinal, cancellationToken);
         if (isFinal)
         {
             return ExitCode.Ok;
         }
 
-        if (!asks || await AskAsync(session, $"Revert {word} to revision {preview.To}? {Effects(preview)}.", cancellationToken))
+        if (!await _yes.ConfirmAsync(session, $"{words.Question} {Effects(revert.Preview)}.", cancellationToken))
         {
-            return await RevertAsync(session, revert, word, cancellationToken);
+            return ExitCode.NotFound;
         }
 
-        session.Note("nothing was changed");
-        return ExitCode.NotFound;
+        return await RevertAsync(session, revert, words, cancellationToken);
     }
 
     private static string Effects(RevertResult result) => $"{TextFormat.Count(result.Puts, "key")} to restore, {result.Deletes} to delete";
 
     /// <param name="isFinal">True if no revert follows. Then the whole diff is shown.</param>
-    private static async Task ShowAsync(Session session, IRevert revert, bool isFinal, bool asks, CancellationToken cancellationToken)
+    private async Task ShowAsync(Session session, IRevert revert, Wording words, bool isFinal, CancellationToken cancellationToken)
     {
-        (long keys, int shown) = (revert.Preview.Puts + revert.Preview.Deletes, isFinal ? int.MaxValue : ShownKeys);
+        long keys = revert.Preview.Puts + revert.Preview.Deletes;
+        int shown = isFinal ? int.MaxValue : ShownKeys;
         IAsyncEnumerable<EntryDifference> changes = revert.ListAsync(shown, cancellationToken).Take((int)Math.Min(keys, shown));
         if (!session.IsJson)
         {
-            await PrintTextAsync(session.Io, changes, revert, omitted: keys - shown);
+            await PrintTextAsync(session.Io, changes, revert, words, omitted: keys - shown);
         }
         else if (isFinal)
         {
             string head = Json.Serialize(RevertOutput.Of(revert.Preview), HistoryJson.Default.RevertOutput)[..^1];
             await DiffCommand.PrintJsonAsync(session, head, changes, withValues: true);
         }
-        else if (asks)
+        else if (!_yes.GetValue(session))
         {
             // Standard output is reserved for the JSON result, but nobody should have to answer blind.
             using MemoryStream text = new();
-            await PrintTextAsync(session.Io with { Output = text }, changes, revert, omitted: keys - shown);
+            await PrintTextAsync(session.Io with { Output = text }, changes, revert, words, omitted: keys - shown);
             session.Io.Error.Write(Encoding.UTF8.GetString(text.ToArray()));
         }
     }
 
-    private static async Task PrintTextAsync(CommandIo io, IAsyncEnumerable<EntryDifference> changes, IRevert revert, long omitted)
+    private static async Task PrintTextAsync(CommandIo io, IAsyncEnumerable<EntryDifference> changes, IRevert revert, Wording words, long omitted)
     {
         await DiffCommand.PrintTextAsync(io, changes, withValues: true);
         RevertResult preview = revert.Preview;
-        string text = (omitted > 0 ? $"and {omitted} more; --dry-run shows all\n" : "") + (preview.Puts + preview.Deletes == 0
-            ? $"nothing to revert from revision {preview.Revision} to {preview.To}; kvctl log shows when the prefix changed\n"
-            : $"from revision {preview.Revision} back to {preview.To}: {Effects(preview)}\n");
+        string text = omitted > 0 ? $"and {omitted} more; --dry-run shows all\n" : "";
+        text += preview.Puts + preview.Deletes == 0 ? $"{words.Nothing}\n" : $"{words.Summary}: {Effects(preview)}\n";
         if (preview.Leased > 0)
         {
             long unnamed = preview.Leased - preview.LeasedKeys.Count;
@@ -148,21 +198,7 @@ internal sealed class RevertCommand
         io.Write(text);
     }
 
-    /// <exception cref="UsageException">The input has ended.</exception>
-    private static async Task<bool> AskAsync(Session session, string question, CancellationToken cancellationToken)
-    {
-        session.Io.Error.Write($"{TerminalEscaper.Terminal(question)} [y/N] ");
-        using StreamReader input = new(session.Io.Input, leaveOpen: true);
-        if (await input.ReadLineAsync(cancellationToken) is { } answer)
-        {
-            return answer.Trim().ToUpperInvariant() is "Y" or "YES";
-        }
-
-        session.Io.Error.WriteLine();
-        throw new UsageException("there was no answer, so nothing was changed. Add --yes to revert without asking");
-    }
-
-    private static async Task<int> RevertAsync(Session session, IRevert revert, string word, CancellationToken cancellationToken)
+    private static async Task<int> RevertAsync(Session session, IRevert revert, Wording words, CancellationToken cancellationToken)
     {
         RevertResult preview = revert.Preview;
         Task<RevertResult> reverting = revert.ApplyAsync(cancellationToken);
@@ -174,12 +210,17 @@ internal sealed class RevertCommand
         RevertResult result = await reverting;
         if (!result.Applied)
         {
-            session.Note($"revert: not applied. The prefix changed after the preview; see kvctl log {word} --since {preview.Revision}. Then run this again");
+            session.Note(words.Conflict);
             return ExitCode.ConditionFailed;
         }
 
+        string inverse = words.Inverse ?? $"undo {result.Revision}";
         session.Print(RevertOutput.Of(result), HistoryJson.Default.RevertOutput,
-            $"restored {result.Puts}, deleted {result.Deletes}, revision {result.Revision}\nto undo this: kvctl revert {word} --to {preview.Revision}\n");
+            $"restored {result.Puts}, deleted {result.Deletes}, revision {result.Revision}\nto undo this: kvctl {inverse}\n");
         return ExitCode.Ok;
     }
+
+    /// <summary>The sentences in which an undo and a revert differ.</summary>
+    /// <param name="Inverse">The command that takes back a revert of several revisions; null if it makes only one.</param>
+    private sealed record Wording(string Summary, string Nothing, string Question, string Conflict, string? Inverse = null);
 }

@@ -11,7 +11,12 @@ internal static class CompactCommand
     public static Command Create()
     {
         var revision = new TextArgument("REV", "The oldest revision that stays readable, or its age (7d) or time (2026-03-01T12:00:00Z).");
-        var command = new Command("compact", "Compacts the history before a revision. Current values stay.") { revision };
+        var yes = new YesOption();
+        var command = new Command("compact", "Deletes the history before a revision, for good. That ends undo for those changes, so on a terminal it asks. "
+            + "Current values stay. You rarely need this, because the cluster drops its oldest history when it needs the space.")
+        {
+            revision, yes,
+        };
         command.Aliases.Add("compaction");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
@@ -20,6 +25,11 @@ internal static class CompactCommand
             try
             {
                 target = await MomentOption.ResolveAsync(session, moment, cancellationToken);
+                if (!await yes.ConfirmHistoryLossAsync(session, $"the history before revision {target}", cancellationToken))
+                {
+                    return ExitCode.NotFound;
+                }
+
                 present = await session.Client.Maintenance.CompactAsync(target, cancellationToken);
             }
             catch (RaftStoreException e) when (e.Status == 410)

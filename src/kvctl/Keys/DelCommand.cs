@@ -8,35 +8,89 @@ namespace RaftStore.Kvctl.Keys;
 /// <summary><c>kvctl del</c>: deletes one key, or all keys with a prefix.</summary>
 internal static class DelCommand
 {
-    private const int ProgressPeriodMs = 1000;
-
     public static Command Create()
     {
         var key = new OptionalArgument("KEY", "The key.");
         var prefix = new TextOption("--prefix", "P",
             "Delete every key with this prefix, in one revision. More keys than the setting requestCostMax allows are deleted in batches.");
-        var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete.") { key, prefix };
+        var dryRun = new FlagOption("--dry-run", "List the keys that would be deleted, and change nothing.");
+        var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete.") { key, prefix, dryRun };
         command.Aliases.Add("delete");
         command.Aliases.Add("rm");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            long? first = null;
-            DeleteResult result = (key.GetValue(session), prefix.GetValue(session)) switch
+            string? name = key.GetValue(session);
+            KeyRange range = (name, prefix.GetValue(session)) switch
             {
-                ({ } one, null) => await session.Client.DeleteAsync(Session.KeyBytes("key", one), cancellationToken: cancellationToken),
-                (null, { Length: > 0 } many) => await DeletePrefixAsync(session, session.PrefixBytes(many), revision => first ??= revision, cancellationToken),
+                ({ }, null) => KeyRange.Only(Session.KeyBytes("key", name)),
+                (null, { Length: > 0 } many) => KeyRange.Prefix(session.PrefixBytes(many)),
                 (null, { }) => throw new UsageException("--prefix is empty; it would delete everything"),
                 _ => throw new UsageException("give either a KEY or --prefix P"),
             };
-            int code = Report(session, result);
-            if (code == ExitCode.Ok && session is { IsJson: false, Io.IsOutputTerminal: true } && prefix.GetValue(session) is { } common)
+            int code = dryRun.GetValue(session) ? await PreviewAsync(session, range, cancellationToken) : await DeleteAsync(session, range, cancellationToken);
+            if (code == ExitCode.NotFound && name is not null)
             {
-                session.Note($"to undo this: kvctl revert {TextFormat.ShellWord(common)} --to {(first ?? result.Revision) - 1}");
+                await PrefixHint.TryNoteAsync(session, name, "del --prefix", cancellationToken);
             }
 
             return code;
         });
         return command;
+    }
+
+    private static async Task<int> PreviewAsync(Session session, KeyRange range, CancellationToken cancellationToken)
+    {
+        JsonArrayPrinter json = new(session, "{\"keys\":");
+        long count = 0;
+        long leased = 0;
+        IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, new ListOptions { KeysOnly = true }, cancellationToken);
+        await foreach (StoreEntry entry in pages.SelectMany(page => page.Entries))
+        {
+            count++;
+            leased += entry.Lease == 0 ? 0 : 1;
+            if (session.IsJson)
+            {
+                json.Add(Json.Serialize(PairOutput.OfKey(entry.Key), KeysJson.Default.PairOutput));
+            }
+            else
+            {
+                session.Print(TerminalEscaper.Line(entry.Key.Span) + "\n");
+            }
+        }
+
+        if (session.IsJson)
+        {
+            json.End($",\"count\":{count},\"leased\":{leased}");
+        }
+        else
+        {
+            string warning = leased > 0 ? $", {leased} of them with a lease, which undo does not bring back" : "";
+            session.Print($"would delete {TextFormat.Count(count, "key")}{warning}\n");
+        }
+
+        return count > 0 ? ExitCode.Ok : ExitCode.NotFound;
+    }
+
+    private static async Task<int> DeleteAsync(Session session, KeyRange range, CancellationToken cancellationToken)
+    {
+        if (range.IsOneKey)
+        {
+            return Report(session, await session.Client.DeleteAsync(range.Start, cancellationToken: cancellationToken));
+        }
+
+        bool hasBatches = false;
+        DeleteResult result = await DeletePrefixAsync(session, range.Start.ToArray(), (deleted, revision) =>
+        {
+            hasBatches = true;
+            session.Note($"deleted {TextFormat.Count(deleted, "key")} so far; to undo this batch: kvctl undo {revision}");
+        }, cancellationToken);
+        int code = Report(session, result);
+        if (code == ExitCode.Ok && !hasBatches)
+        {
+            session.Note($"to undo this: kvctl undo {result.Revision}");
+        }
+
+        return code;
     }
 
     private static int Report(Session session, DeleteResult result)
@@ -59,8 +113,8 @@ internal static class DelCommand
 
     /// <summary>Deletes a prefix in one request if the server allows it, otherwise page by page in key order. Each page is listed without a cursor, so neither
     /// compaction nor concurrent writes can end the deletion early.</summary>
-    /// <param name="onPage">Receives the revision of each page's deletion.</param>
-    public static async Task<DeleteResult> DeletePrefixAsync(Session session, byte[] prefix, Action<long>? onPage, CancellationToken cancellationToken)
+    /// <param name="onPage">Receives the number of keys deleted so far, and the revision of each page.</param>
+    public static async Task<DeleteResult> DeletePrefixAsync(Session session, byte[] prefix, Action<long, long>? onPage, CancellationToken cancellationToken)
     {
         KeyRange everything = KeyRange.Prefix(prefix);
         if (await TryDeleteAsync(session.Client, everything, cancellationToken) is { } atOnce)
@@ -70,7 +124,6 @@ internal static class DelCommand
 
         long deleted = 0;
         int pageSize = ListOptions.MaxPageSize;
-        long nextProgressMs = 0;
         try
         {
             while (true)
@@ -90,16 +143,14 @@ internal static class DelCommand
                 }
 
                 deleted += result.Deleted;
-                onPage?.Invoke(result.Revision);
+                if (result.Deleted > 0)
+                {
+                    onPage?.Invoke(deleted, result.Revision);
+                }
+
                 if (isLast)
                 {
                     return new DeleteResult { Applied = true, Revision = result.Revision, Deleted = deleted };
-                }
-
-                if (Environment.TickCount64 >= nextProgressMs)
-                {
-                    session.Note($"deleted {TextFormat.Count(deleted, "key")} so far");
-                    nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
                 }
             }
         }

@@ -62,6 +62,11 @@ internal static class PutCommand
             }
 
             PutResult result = await session.Client.PutAsync(keyBytes, bytes, putOptions, cancellationToken);
+            if (result.Applied && bytes.Length == 0 && text != "")
+            {
+                session.Note($"warning: the input was empty, so the value is now empty. To undo this: kvctl undo {result.Revision}");
+            }
+
             return Report(session, putOptions, result);
         });
         return command;
@@ -85,7 +90,8 @@ internal static class PutCommand
         _ => Json.Line(new(Applied: true, result.Revision, result.Version, CurrentModRevision: null), KeysJson.Default.PutOutput),
     };
 
-    private static int Report(Session session, PutOptions options, PutResult result)
+    /// <summary>Prints the result of a put, and returns the exit code.</summary>
+    public static int Report(Session session, PutOptions options, PutResult result)
     {
         if (session.IsJson)
         {

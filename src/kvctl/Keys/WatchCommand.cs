@@ -48,6 +48,9 @@ internal static class WatchCommand
                 }
             }
 
+            // The watch must not wait for the hint, or it would miss the changes made meanwhile.
+            using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            Task hinting = name is null ? Task.CompletedTask : PrefixHint.TryNoteAsync(session, name, "watch --prefix", ended.Token);
             try
             {
                 await foreach (WatchUpdate update in updates)
@@ -58,6 +61,11 @@ internal static class WatchCommand
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
                 // Ctrl-C is the normal way to end this command.
+            }
+            finally
+            {
+                await ended.CancelAsync();
+                await hinting;
             }
 
             return ExitCode.Ok;

@@ -130,7 +130,7 @@ internal static class LeaseCommand
     private static Command CreateGet()
     {
         TextArgument id = IdArgument();
-        var command = new Command("get", "Shows a lease and its keys.") { id };
+        var command = new Command("get", "Shows a lease, with its keys and locks.") { id };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             long asked = ParseId(id.GetValue(session));
@@ -140,10 +140,18 @@ internal static class LeaseCommand
             }
 
             session.Print(session.IsJson ? ToJson(lease) : $"ttl {Seconds(lease.Ttl)}, remaining {Seconds(lease.Remaining!.Value)}\n"
-                + string.Concat(lease.Keys!.Select(key => TerminalEscaper.Line(key.Span) + "\n")));
+                + string.Concat(lease.Keys!.Select(key => DescribeKey(key, lease.Id))));
             return ExitCode.Ok;
         });
         return command;
+    }
+
+    /// <summary>A key that ends in the id of its lease is a place in a lock's queue.</summary>
+    private static string DescribeKey(ByteSequence key, long lease)
+    {
+        string text = TerminalEscaper.Line(key.Span);
+        string suffix = $"/{lease:x}";
+        return text.EndsWith(suffix, StringComparison.Ordinal) ? $"{text}\t(lock {text[..^suffix.Length]})\n" : $"{text}\n";
     }
 
     private static int NotFound(Session session, long id)

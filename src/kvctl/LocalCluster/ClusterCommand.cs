@@ -1,4 +1,5 @@
 using System.CommandLine.Parsing;
+using RaftStore.Kvctl.Chaos;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -35,7 +36,7 @@ internal static class ClusterCommand
         var tls = new FlagOption("--tls", "Creates certificates for a new cluster, which then uses only TLS.");
         var zones = new TextOption("--zones", "ZONE,…",
             "Gives the nodes of a new cluster these zones in turn, such as a,b,c. With a=10, the nodes of zone a get the leader priority 10.");
-        var node = new OptionalArgument("NODE", "A number (1), a name (n1), or leader (if it runs).");
+        var node = new OptionalArgument("NODE", ChaosNodes.Help);
         var groups = new Argument<string[]>("GROUP") { Description = "Nodes, separated by commas, such as 1,2." };
         var readReplica = new FlagOption("--read-replica", "The node joins as a read replica, and never votes.");
         var follow = new FlagOption("-f", "Follows the log.");

@@ -1,4 +1,7 @@
+using System.Net.Security;
 using System.Text.RegularExpressions;
+using RaftStore.Kvctl.Chaos;
+using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.LocalCluster;
 
@@ -51,8 +54,7 @@ internal sealed partial class ClusterDirectory(string root)
 
     /// <summary>True if the first start failed and left only unused files: no node is running, and no node has data.</summary>
     public bool IsLeftover => !IsBootstrapped && Nodes.All(node => Find(node) is null)
-        && !Enumerable.Range(1, Size).Select(node => Path.Combine(Data(node), "identity.json"))
-            .Any(identity => File.Exists(identity) && FormedState().IsMatch(File.ReadAllText(identity)));
+        && !Enumerable.Range(1, Size).Select(ReadIdentity).Any(FormedState().IsMatch);
 
     private string ZonesFile => Path.Combine(root, "run", "zones");
 
@@ -77,6 +79,12 @@ internal sealed partial class ClusterDirectory(string root)
 
     /// <summary>Returns the node's process; null if it is stopped.</summary>
     public NodeProcess? Find(int node) => NodeProcess.Find(RunFile(node, "pid"));
+
+    /// <summary>The node as a target of faults. It has an address only while it can respond, because another cluster may have taken its port.</summary>
+    public ChaosNode Target(int node) =>
+        new($"n{node}", MemberId().Match(ReadIdentity(node)).Value, Find(node) is { IsPaused: false } ? new Uri(ClientUrl(node)) : null);
+
+    public SslClientAuthenticationOptions? ReadTls() => TlsFiles.Read(("the CA", "", ""), CaFile, null, null);
 
     /// <summary>Reads <c>cluster.conf</c>. Returns false if the file does not exist.</summary>
     public bool TryLoad()
@@ -167,6 +175,12 @@ internal sealed partial class ClusterDirectory(string root)
         }
     }
 
+    private string ReadIdentity(int node)
+    {
+        string path = Path.Combine(Data(node), "identity.json");
+        return File.Exists(path) ? File.ReadAllText(path) : "";
+    }
+
     private string[] PlacementFlags(int node) => (Zones?.Split(',') is { } zones ? zones[(node - 1) % zones.Length].Split('=') : []) switch
     {
         [string zone, string priority] => ["--zone", zone, "--leader-priority", priority],
@@ -188,4 +202,7 @@ internal sealed partial class ClusterDirectory(string root)
 
     [GeneratedRegex("\"state\": *\"formed\"")]
     private static partial Regex FormedState();
+
+    [GeneratedRegex("(?<=\"node\": *)[1-9][0-9]*")]
+    private static partial Regex MemberId();
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Contracts;
+using RaftStore.Kvctl.Chaos;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.LocalCluster;
@@ -8,6 +9,8 @@ namespace RaftStore.Kvctl.LocalCluster;
 internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supervisor)
 {
     private const int MaxBasePort = 65430;
+
+    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(15);
 
     private readonly ClusterDirectory _cluster = context.Cluster;
 
@@ -144,23 +147,27 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         return context.ForwardAsync("status");
     }
 
-    /// <summary>Loads the cluster, and resolves <c>1</c>, <c>n1</c> or <c>leader</c> to a node number.</summary>
+    /// <summary>Loads the cluster, and returns the number of the node that the word names.</summary>
     public async Task<int> ResolveAsync(string? word, bool allowsLeader = true)
     {
         context.Load();
-        if (word == "leader")
+        if (string.IsNullOrEmpty(word))
         {
-            return !allowsLeader
-                ? throw ClusterException.Usage($"A stopped or paused node is not the leader. Give its number; see: {context.Invocation} status")
-                : await supervisor.FindLeaderAsync() ?? throw new ClusterException($"No node reports a leader; see: {context.Invocation} status");
+            throw ClusterException.Usage("Which node? Give a number (1), a name (n1), or 'leader'.");
         }
 
-        if (NumberOf(word) is not { } node || node > _cluster.Size)
+        if (word == ChaosNodes.Leader && !allowsLeader)
         {
-            throw ClusterException.Usage(string.IsNullOrEmpty(word) ? "Which node? Give a number (1), a name (n1), or 'leader'."
-                : $"There is no node '{word}': this cluster has n1 to n{_cluster.Size}.");
+            throw ClusterException.Usage($"A stopped or paused node is not the leader. Give its number; see: {context.Invocation} status");
         }
 
+        ChaosNodes nodes = ChaosNodes.Of(Enumerable.Range(1, _cluster.Size).Select(_cluster.Target));
+        if (word == ChaosNodes.Leader && !(HasQuorum() && await nodes.WaitForLeaderAsync(_cluster.ReadTls(), LeaderTimeout, context.Cancellation)))
+        {
+            throw new ClusterException($"No node reports a leader; see: {context.Invocation} status");
+        }
+
+        int node = int.Parse(nodes.Find(word).Name.AsSpan(1));
         if (context.Io.Variable(ClusterContext.NodeAddressVariable) is { } address && !address.EndsWith($":{_cluster.ClientPort(node)}"))
         {
             throw ClusterException.Usage($"{word} at {address} is not in {_cluster.Root}: set DATA_DIR to its cluster's directory.");
@@ -240,7 +247,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         }
     }
 
-    private static int? NumberOf(string? name) => name is [>= '1' and <= '9'] or ['n', >= '1' and <= '9'] ? name[^1] - '0' : null;
+    private bool HasQuorum() => 2 * _cluster.Voters.Count(node => _cluster.Find(node) is { IsPaused: false }) > _cluster.Voters.Length;
 
     private static void RequireSignals(string advice)
     {

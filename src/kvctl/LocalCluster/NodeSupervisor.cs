@@ -1,8 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
-using RaftStore.Client;
-using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Chaos;
 
 namespace RaftStore.Kvctl.LocalCluster;
 
@@ -14,8 +13,6 @@ internal sealed class NodeSupervisor(ClusterContext context)
     public static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
     public static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(20);
-    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(15);
 
     private readonly ClusterDirectory _cluster = context.Cluster;
     private readonly List<int> _started = [];
@@ -114,8 +111,8 @@ internal sealed class NodeSupervisor(ClusterContext context)
     /// <summary>Returns the names of the nodes that still fail the probe after the timeout. Fails if a node has exited.</summary>
     private async Task<List<string>> WaitForProbeAsync(string path, TimeSpan timeout, params int[] nodes)
     {
-        using HttpClient http = CreateHttpClient();
-        for (var waited = Stopwatch.StartNew(); ; await Task.Delay(2 * PollInterval, context.Cancellation))
+        using var probe = new NodeProbe(_cluster.ReadTls(), context.Cancellation);
+        for (var waited = Stopwatch.StartNew(); ; await Task.Delay(NodeProbe.Interval, context.Cancellation))
         {
             List<string> waiting = [];
             foreach (int node in nodes)
@@ -128,7 +125,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
                         + (isPortTaken ? $"\nIf another program has the port, choose others: {context.BasePortHint} {context.Invocation} up" : ""));
                 }
 
-                using HttpResponseMessage? response = await ProbeAsync(http, node, path);
+                using HttpResponseMessage? response = await probe.GetAsync(new Uri(_cluster.ClientUrl(node) + path));
                 if (response?.StatusCode != HttpStatusCode.OK)
                 {
                     waiting.Add($"n{node}");
@@ -138,31 +135,6 @@ internal sealed class NodeSupervisor(ClusterContext context)
             if (waiting.Count == 0 || waited.Elapsed >= timeout)
             {
                 return waiting;
-            }
-        }
-    }
-
-    /// <summary>Returns the running node that leads. Waits for an election if a majority of the voters runs.</summary>
-    /// <remarks>For a while, followers still report a dead leader, and an isolated leader still reports itself. So the node must confirm a read.</remarks>
-    public async Task<int?> FindLeaderAsync()
-    {
-        using HttpClient http = CreateHttpClient();
-        for (var waited = Stopwatch.StartNew(); ; await Task.Delay(PollInterval, context.Cancellation))
-        {
-            int[] running = [.. _cluster.Voters.Where(node => _cluster.Find(node) is { IsPaused: false })];
-            foreach (int node in running)
-            {
-                using HttpResponseMessage? response = await ProbeAsync(http, node, "/readyz/linearizable_read");
-                if (response is { IsSuccessStatusCode: true } && response.Headers.TryGetValues("RaftStore-Leader", out var names)
-                    && names.First() == $"n{node}")
-                {
-                    return node;
-                }
-            }
-
-            if (2 * running.Length <= _cluster.Voters.Length || waited.Elapsed >= LeaderTimeout)
-            {
-                return null;
             }
         }
     }
@@ -180,23 +152,5 @@ internal sealed class NodeSupervisor(ClusterContext context)
         string server = Path.GetFullPath(candidates.FirstOrDefault(File.Exists)
             ?? throw ClusterException.Usage($"The server {context.Io.Variable("RAFTSTORE") ?? name} was not found: set RAFTSTORE to its path."));
         return server.EndsWith(".dll") ? ["dotnet", server] : [server];
-    }
-
-    private HttpClient CreateHttpClient() =>
-        new(DirectHandler.Create(TlsFiles.Read(("the CA", "", ""), _cluster.CaFile, null, null))) { Timeout = ProbeTimeout };
-
-    /// <summary>Sends a GET to a node. Returns null if no response comes in time.</summary>
-    private async Task<HttpResponseMessage?> ProbeAsync(HttpClient http, int node, string path)
-    {
-        try
-        {
-            return await http.GetAsync(_cluster.ClientUrl(node) + path, context.Cancellation);
-        }
-        catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException)
-        {
-            // Only the token tells Ctrl-C from a timeout. HttpClient (.NET 10) omits the inner TimeoutException if the connection fails at the same time.
-            context.Cancellation.ThrowIfCancellationRequested();
-            return null;
-        }
     }
 }

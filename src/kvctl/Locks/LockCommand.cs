@@ -39,6 +39,11 @@ internal static class LockCommand
                 throw new UsageException("COMMAND is empty; name a program after --");
             }
 
+            if (name.GetValue(session) is "list" or "ls" && !session.Parsed.Tokens.Any(token => token.Value == "--"))
+            {
+                throw new UsageException($"to list the locks, use kvctl locks. For a lock of that name, use kvctl lock -- {name.GetValue(session)}");
+            }
+
             await using ILockHandle? held = await AcquireAsync(session, name.GetValue(session), value: null, ttl, wait, cancellationToken);
             if (held is null)
             {
@@ -104,15 +109,14 @@ internal static class LockCommand
         if (await Task.WhenAny(acquiring, Task.Delay(NoticeDelay, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
         {
             session.Note(await HasLeaderAsync(session, cancellationToken)
-                ? $"another client holds '{name}'; waiting" : "the cluster has no leader; waiting for one (see kvctl status)");
+                ? $"another client holds '{name}'; waiting (see kvctl locks)" : "the cluster has no leader; waiting for one (see kvctl status)");
         }
 
         ILockHandle? held = await acquiring;
         if (held is null)
         {
             // A wait also times out during an outage. Then this read fails, and says why.
-            await session.Client.GetRevisionAsync(cancellationToken);
-            session.Note("another client holds the lock");
+            session.Note(await LocksCommand.DescribeHolderAsync(session, name, cancellationToken));
         }
 
         return held;

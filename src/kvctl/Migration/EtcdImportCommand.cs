@@ -28,7 +28,12 @@ internal static class EtcdImportCommand
         Task background = Task.CompletedTask;
         try
         {
-            long revision = await CheckStoresAsync(session, source, target, range, cancellationToken);
+            (long revision, bool hasHistory) = await CheckStoresAsync(session, source, target, range, cancellationToken);
+            if (hasHistory && !await options.Yes.ConfirmHistoryLossAsync(session, $"the whole history of {target.Name}", cancellationToken))
+            {
+                return ExitCode.NotFound;
+            }
+
             await using IRevisionFeed revisions = source.Watch(range, new RevisionAssembler(after: revision));
             ChangeFeed feed = new(revisions);
             using var copying = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -76,8 +81,8 @@ internal static class EtcdImportCommand
     }
 
     /// <summary>Checks that the stores are two clusters, and warns if the target is less protected.</summary>
-    /// <returns>The source's revision.</returns>
-    private static async Task<long> CheckStoresAsync(
+    /// <returns>The source's revision, and whether the target has ever been written to.</returns>
+    private static async Task<(long Revision, bool HasHistory)> CheckStoresAsync(
         Session session, EtcdClient source, EtcdClient target, EtcdKeyRange range, CancellationToken cancellationToken)
     {
         RangeResponse first = await source.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
@@ -89,7 +94,7 @@ internal static class EtcdImportCommand
 
         Protections protections = await ProtectionCheck.ReadAsync(source, cancellationToken);
         (await ProtectionCheck.WarningsAsync(protections, target, cancellationToken)).ForEach(session.Note);
-        return first.Header.Revision;
+        return (first.Header.Revision, targetFirst.Header.Revision > 1);
     }
 
     private static Task CopyAccountsAsync(Session session, AccountImport? accounts, CancellationToken cancellationToken)
@@ -149,4 +154,4 @@ internal static class EtcdImportCommand
 /// <param name="Prefix">Only keys with this prefix are copied.</param>
 /// <param name="IsOnce">Whether to stop as soon as everything is copied.</param>
 /// <param name="DeletesOthers">Whether to delete keys that etcd does not have.</param>
-internal sealed record EtcdImportOptions(IReadOnlyList<Uri> Source, byte[] Prefix, bool IsOnce, bool DeletesOthers);
+internal sealed record EtcdImportOptions(IReadOnlyList<Uri> Source, byte[] Prefix, bool IsOnce, bool DeletesOthers, YesOption Yes);

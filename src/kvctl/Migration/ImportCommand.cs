@@ -29,7 +29,8 @@ internal static class ImportCommand
             + "ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.");
         var once = new FlagOption("--once", "Copy etcd and stop, instead of following it.");
         var delete = new FlagOption("--delete", "Delete keys that etcd does not have.");
-        var command = new Command("import", Description) { file, format, prefix, dryRun, prune, etcd, once, delete };
+        var yes = new YesOption();
+        var command = new Command("import", Description) { file, format, prefix, dryRun, prune, etcd, once, delete, yes };
         command.SetAction(isWrite: true, (session, cancellationToken) =>
         {
             byte[] common = session.PrefixBytes(prefix.GetValue(session)!);
@@ -46,7 +47,7 @@ internal static class ImportCommand
                     session, new(path, session.Parsed.GetValue(format)!, common, dryRun.GetValue(session), prune.GetValue(session)), cancellationToken),
                 (null, not null) => EtcdImportCommand.RunAsync(
                     session,
-                    new(GlobalOptions.ParseEndpoints("--from-etcd", addresses), common, once.GetValue(session), delete.GetValue(session)),
+                    new(GlobalOptions.ParseEndpoints("--from-etcd", addresses), common, once.GetValue(session), delete.GetValue(session), yes),
                     cancellationToken),
                 _ => throw new UsageException("give a FILE, or --from-etcd"),
             };

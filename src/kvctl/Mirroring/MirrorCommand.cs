@@ -152,13 +152,20 @@ internal sealed class MirrorCommand
         var force = new FlagOption("--force", "Promote even if the copy is incomplete or empty.");
         var keep = new FlagOption("--keep-revision",
             "Do not raise the destination's revision, and keep its history. Clients must then forget the source's revisions and fencing tokens.");
+        var yes = new YesOption();
         var command = new Command("promote", "Ends the mirror for good, so that clients can write to the copy. With --from, it first waits until the mirror "
             + "has caught up, compares all keys, and checks that the writers have stopped. Without --from, writes that were not mirrored are lost. Keys with "
             + "a lease begin to expire. The destination's revision is raised above the source's, and its whole history is compacted.")
-        { wait, force, keep };
+        { wait, force, keep, yes };
         return Handle(command, async (session, source, destination, cancellationToken) =>
         {
             MirrorCheckpoint checkpoint = (await MirrorCutover.RequireAsync(destination, cancellationToken)).Checkpoint;
+            bool compacts = checkpoint.State != MirrorState.Promoted && !keep.GetValue(session);
+            if (compacts && !await yes.ConfirmHistoryLossAsync(session, "the destination's whole history", cancellationToken))
+            {
+                return ExitCode.NotFound;
+            }
+
             if (source is not null && checkpoint.State != MirrorState.Promoted)
             {
                 TimeSpan timeout = wait.GetRequiredValue(session);

@@ -93,15 +93,28 @@ internal sealed class ClusterView(string? clusterId, ClusterStatus? cluster, IRe
     public static async Task<ClusterView> TakeAsync(Session session, CancellationToken cancellationToken)
     {
         TimeSpan first = new[] { session.Timeout, 2 * session.ConnectTimeout, MaxFirstTimeout }.Min();
-        ClusterView view = await TakeAsync(session, first, cancellationToken);
-        return view.HasReachableNode || first == session.Timeout ? view : await TakeAsync(session, session.Timeout - first, cancellationToken);
+        ClusterView view = await TakeAsync(session, first, [], cancellationToken);
+        if (!view.HasReachableNode && first < session.Timeout)
+        {
+            view = await TakeAsync(session, session.Timeout - first, [], cancellationToken);
+        }
+
+        MemberRow[] failed = [.. view.Rows.Where(row => row.Failure is not null)];
+        if (view.HasReachableNode && !view.HasReachableLeader && failed.Length > 0)
+        {
+            // During the wait for a frozen node, the others may have elected a leader.
+            view = await TakeAsync(session, first, failed, cancellationToken);
+        }
+
+        return view;
     }
 
-    private static async Task<ClusterView> TakeAsync(Session session, TimeSpan timeout, CancellationToken cancellationToken)
+    /// <param name="failed">The nodes that have just failed to respond. They are not asked again.</param>
+    private static async Task<ClusterView> TakeAsync(Session session, TimeSpan timeout, MemberRow[] failed, CancellationToken cancellationToken)
     {
         using RaftStoreClient client = session.Connect(options =>
             (options.Timeout, options.AttemptTimeout, options.ConnectTimeout, options.UnreachableRounds) = (timeout, timeout, timeout, 1));
-        StatusResponse[] initial = await GetStatusesAsync(client, session.Endpoints, cancellationToken);
+        StatusResponse[] initial = await GetStatusesAsync(client, session.Endpoints, failed, cancellationToken);
         if (initial.All(response => response.Status is null) && initial.Select(response => response.Failure).FirstOrDefault(IsRejection) is { } rejection)
         {
             throw rejection;
@@ -111,7 +124,7 @@ internal sealed class ClusterView(string? clusterId, ClusterStatus? cluster, IRe
         StatusResponse[] responses = [.. initial.Where(response => !IsForeign(response))];
         (ClusterStatus? cluster, bool isFromLeader) = await ClusterOfAsync(client, responses, cancellationToken);
         Uri[] further = [.. UnqueriedMembers(cluster, responses)];
-        StatusResponse[] all = [.. responses, .. (await GetStatusesAsync(client, further, cancellationToken)).Where(response => !IsForeign(response))];
+        StatusResponse[] all = [.. responses, .. (await GetStatusesAsync(client, further, failed, cancellationToken)).Where(response => !IsForeign(response))];
         return new ClusterView(clusterId ?? cluster?.ClusterId, cluster, Merge(cluster, isFromLeader, all, session.HasExplicitEndpoints),
             [.. initial.Where(IsForeign).Select(response => new ForeignNode(response.Endpoint.Authority, response.Status!.ClusterId!))]);
 
@@ -122,9 +135,15 @@ internal sealed class ClusterView(string? clusterId, ClusterStatus? cluster, IRe
     private static string? MostCommonCluster(StatusResponse[] responses) =>
         responses.Select(response => response.Status?.ClusterId).OfType<string>().GroupBy(id => id).MaxBy(group => group.Count())?.Key;
 
-    private static Task<StatusResponse[]> GetStatusesAsync(RaftStoreClient client, IEnumerable<Uri> endpoints, CancellationToken cancellationToken) =>
+    private static Task<StatusResponse[]> GetStatusesAsync(
+        RaftStoreClient client, IEnumerable<Uri> endpoints, MemberRow[] failed, CancellationToken cancellationToken) =>
         Task.WhenAll(endpoints.Select(async endpoint =>
         {
+            if (Array.Find(failed, row => row.Endpoint == endpoint) is { } known)
+            {
+                return new StatusResponse(endpoint, null, known.Failure);
+            }
+
             try
             {
                 return new StatusResponse(endpoint, await client.Maintenance.StatusAsync(endpoint, cancellationToken));

@@ -64,7 +64,7 @@ internal static class RequestErrors
         }
 
         bool isWrite = command is "put" or "del" or "compact" or "settings set" or "transfer" or "txn" or "import" or "lease grant" or "lease revoke"
-            or "revert" or "upgrade finalize" or "quota set" or "quota delete"
+            or "edit" or "undo" or "revert" or "upgrade finalize" or "quota set" or "quota delete"
             || (command.StartsWith("member ") && command != "member list");
         return isWrite ? "not applied. " : "";
     }
@@ -72,9 +72,9 @@ internal static class RequestErrors
     private static string HowToVerify(string command) => command switch
     {
         "transfer" => "check who leads (kvctl status)",
-        "upgrade finalize" => "check the rules version (kvctl status)",
+        "upgrade finalize" => "check the rules version (kvctl status -o json)",
         "compact" => "check the compacted revision (kvctl status -o json)",
-        "revert" => "check the newest change (kvctl log)",
+        "undo" or "revert" => "check the newest change (kvctl log)",
         "settings set" => "check the settings (kvctl settings)",
         "quota set" or "quota delete" => "check the quotas (kvctl quota list)",
         "lease grant" or "lease revoke" => "look at kvctl lease list",
@@ -97,9 +97,12 @@ internal static class RequestErrors
 
     private static string Advice(string command, RaftStoreException failure) => failure switch
     {
-        { Code: RaftStoreErrorCode.Compacted or RaftStoreErrorCode.TimeInDoubt } when command == "log" =>
+        { Code: RaftStoreErrorCode.Compacted or RaftStoreErrorCode.TimeInDoubt } when command is "log" or "history" =>
             " Without --since and --until, the log shows all that is left.",
         { Code: RaftStoreErrorCode.Compacted } when command == "revert" => " If the nodes take backups, add --from-backup with their --backup-to.",
+        { Code: RaftStoreErrorCode.Compacted } when command == "undo" => " An undo needs the revision before it. See kvctl revert --from-backup.",
+        { Code: RaftStoreErrorCode.ConditionFailed } when command == "undo" => " To take back the later changes too, use kvctl revert.",
+        { Status: 403 or 413 } when command == "undo" => " With --prefix, you can undo a part of the revision.",
         { Code: RaftStoreErrorCode.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
         { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
         _ when IsCertificateExpired(failure) => " " + RenewCertificate,

@@ -33,7 +33,8 @@ internal static class DiffPrinter
 
     private static string SizeOf(byte[]? value) => value is null ? "none" : TextFormat.Count(value.Length, "byte");
 
-    private static bool IsText(ReadOnlySpan<byte> value) => Utf8.IsValid(value) && !value.Contains((byte)0);
+    /// <summary>True if a value is UTF-8 without zero bytes.</summary>
+    public static bool IsText(ReadOnlySpan<byte> value) => Utf8.IsValid(value) && !value.Contains((byte)0);
 
     private static int ChangedLines(ReadOnlySpan<byte> before, ReadOnlySpan<byte> after)
     {

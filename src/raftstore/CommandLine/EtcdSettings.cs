@@ -46,8 +46,8 @@ internal static class EtcdSettings
     public static string Unknown(string argument) => Equivalents.GetValueOrDefault(argument.Split('=')[0]) switch
     {
         null => $"'{argument}' is not a setting. raftstore --help lists them.",
-        ['-', ..] flag => $"'{argument}' is not a setting; did you mean {flag}? docs/from-etcd.md translates etcd's settings.",
-        string advice => $"'{argument}' is not a setting. {advice} docs/from-etcd.md translates etcd's settings.",
+        ['-', ..] flag => $"'{argument}' is not a setting; did you mean {flag}? docs/reference/etcd.md translates etcd's settings.",
+        string advice => $"'{argument}' is not a setting. {advice} docs/reference/etcd.md translates etcd's settings.",
     };
 
     /// <summary>The names of etcd's variables that are set. Only known names count: Kubernetes also sets <c>ETCD_PORT</c> for a service.</summary>

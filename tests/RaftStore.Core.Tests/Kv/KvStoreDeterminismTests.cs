@@ -50,8 +50,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "d08626c5993a7fb0218d6ed1d590b065")]
-    [InlineData(4, "30035df2d0e1f9f6709c95bad65e5c34")]
+    [InlineData(0, "7aa592a496b2d5fd3878724051e59e77")]
+    [InlineData(4, "ac179564429287625a98995e355783ad")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds would disagree.

@@ -38,7 +38,7 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
         browser.Page.Request += (_, request) => browser.FailIf(!request.Url.Contains(origin) && !request.Url.Contains(issuer ?? origin), request.Url);
         browser.Page.Console += (_, line) =>
             browser.FailIf(line.Type == "error" && !line.Text.StartsWith("Failed to load resource"), line.Text);
-        await browser.Page.GotoAsync(origin + "/ui");
+        await browser.Page.GotoAsync(origin);
         return browser;
     }
 

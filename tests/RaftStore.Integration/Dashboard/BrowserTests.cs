@@ -55,6 +55,7 @@ public sealed class BrowserTests
         await browser.FollowAsync("Locks and leases");
         await Expect(browser.Card("Locks").Locator("tbody tr"))
             .ToContainTextAsync(new Regex(@"backup.*host-7 \(process 4711\)anonymous.*\d:\d\d .* ago.*host-8"));
+        await Expect(browser.Card("Leases")).ToContainTextAsync("lock backup");
         await browser.Card("Locks").GetByRole(AriaRole.Link).ClickAsync();
         await Expect(browser.Page.GetByText("backup/")).ToBeVisibleAsync();
         await browser.CheckLooksAsync("locks");
@@ -65,6 +66,16 @@ public sealed class BrowserTests
         await Expect(browser.Card("History").Locator("del")).ToHaveTextAsync("3");
         await Expect(browser.Card("History").Locator("ins")).ToHaveTextAsync("5");
         await browser.CheckLooksAsync("keys");
+
+        await browser.Field("Prefix").FillAsync("WEB");
+        await browser.FollowAsync("config/web");
+        await browser.Button("Edit").ClickAsync();
+        await browser.Field("Value").FillAsync("{,}");
+        await browser.Button("Save").ClickAsync();
+        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Not saved. The value was valid JSON");
+        await browser.CheckLooksAsync("search");
+        await browser.Button("Save anyway").ClickAsync();
+        await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("{,}");
 
         // The load goes to another node than the one that serves the page.
         await browser.FollowAsync("Load");
@@ -84,6 +95,8 @@ public sealed class BrowserTests
         followers[1].Kill();
         await cluster.PutAsync(followers[0], "missed", "1");
         await Expect(browser.Card("Replication")).ToContainTextAsync($"{followers[1].Name} is down");
+        await Expect(browser.Card("Timeline")).ToContainTextAsync($"{followers[1].Name} is down");
+        await Expect(browser.Card("Topology").GetByLabel(new Regex(", down$")).Locator("circle")).ToHaveAttributeAsync("fill", "var(--bad)");
         await Expect(browser.Page.GetByLabel(new Regex(": cut$"))).ToHaveCountAsync(2);
         await browser.CheckLooksAsync("cluster");
     }
@@ -103,6 +116,7 @@ public sealed class BrowserTests
         await Expect(browser.Card("Timeline")).ToContainTextAsync($"{next.Name} was elected");
         await Expect(browser.Card("Timeline")).ToContainTextAsync($"{old.Name} stepped down: too few voters");
         await Expect(browser.Card("Alarms")).ToContainTextAsync($"{old.Name} is cut off");
+        await Expect(browser.Card("Timeline")).ToContainTextAsync($"{old.Name} is cut off");
         await Expect(browser.Page.GetByLabel(new Regex(": cut$"))).ToHaveCountAsync(2);
         await browser.Button("Heal").ClickAsync();
         await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
@@ -255,6 +269,9 @@ public sealed class BrowserTests
 
         await deletion.GetByRole(AriaRole.Link, new() { Name = "Undo" }).ClickAsync();
         await Expect(browser.Card("Preview")).ToContainTextAsync(new Regex("old value120 keysAre deleted0 keysAre left alone1 key.*app/user-online"));
+
+        // The form turns the undo into a revert of the prefix, which a new key disturbs.
+        await browser.Page.RunAndWaitForResponseAsync(() => browser.Button("Preview").ClickAsync(), new Regex("v1/revert.*to="));
         await PutAsync("app/user-new");
         await browser.Button("Revert").ClickAsync();
         await browser.Button("Yes, change 120 keys").ClickAsync();
@@ -272,6 +289,7 @@ public sealed class BrowserTests
         await PutAsync("other/late");
         await ConfirmAsync("restored 120 keys and deleted 1.");
         Assert.Equal(("name 219", 120, 31), (await root.GetStringAsync("/v1/kv/app/user219"), await CountAsync("app/"), await CountAsync("other/")));
+        await PutAsync("app/user-kept");
         await browser.FollowAsync("Undo this revert");
         await ConfirmAsync("restored 1 key and deleted 120.");
 
@@ -329,6 +347,12 @@ public sealed class BrowserTests
         await browser.Button("Diff").First.ClickAsync();
         await Expect(rows.First.Locator("ins")).ToHaveTextAsync("2");
         await browser.CheckLooksAsync("changes");
+
+        await Concurrently.RunAsync(60, i => cluster.PutAsync(node, $"hot/{i % 2}", "1"));
+        await browser.FollowAsync("Changes");
+        await Expect(rows).ToContainTextAsync(["29 earlier repeats", "29 earlier repeats", "old/2"]);
+        await browser.FollowAsync("29 earlier repeats");
+        await Expect(rows.Filter(new() { HasText = "hot/" })).ToHaveCountAsync(20);
     }
 
     [Fact]

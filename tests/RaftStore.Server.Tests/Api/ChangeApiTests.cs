@@ -199,6 +199,26 @@ public sealed class ChangeApiTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Undo_NeedsPermissionForTheRevisionsKeys_AndPaysOnlyForThem()
+    {
+        long own = await PutAsync("app/own/a", "1");
+        long mixed = await PutManyAsync(["app/own/b", "secret"]);
+        long many = await PutManyAsync(Enumerable.Range(0, 51).Select(number => $"app/own/{number}"));
+
+        await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync($"GET /v1/revert?undo={mixed}", user: Ada));
+        await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync("POST /v1/revert", $$"""{"undo":{{mixed}}}""", Ada));
+        await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, await SendAsync("POST /v1/revert?prefix=none", $$"""{"undo":{{many}}}"""));
+        Assert.Equal(1, Parse<RevertResponse>(await DoneAsync("POST /v1/revert?prefix=app/", $$"""{"undo":{{mixed}}}""", Ada)).Deletes);
+
+        // The retry finds the key changed by its own first attempt.
+        for (int attempt = 0; attempt < 2; attempt++)
+        {
+            using HttpResponseMessage response = await SendAsync("POST /v1/revert", $$"""{"undo":{{own}}}""", Ada, idempotencyKey: "once");
+            Assert.Equal(many + 2, Parse<RevertResponse>(await response.Content.ReadAsStringAsync()).Revision);
+        }
+    }
+
+    [Fact]
     public async Task Revert_RetriedAfterItsTargetWasCompacted_GetsItsFirstResult()
     {
         string body = $$"""{"to":"{{await PutAsync("app/k", "old")}}"}""";
@@ -228,6 +248,9 @@ public sealed class ChangeApiTests : IAsyncLifetime
             ("GET /v1/diff", null, ProblemType.InvalidParameter),
             ("GET /v1/diff?from=1&cursor=x", null, ProblemType.InvalidCursor),
             ("GET /v1/diff?from=1&cursor=2.5", null, ProblemType.InvalidCursor),
+            ("POST /v1/revert", """{"undo":0}""", ProblemType.InvalidRequest),
+            ("POST /v1/revert", """{"undo":9223372036854775807}""", ProblemType.FutureRevision),
+            ("POST /v1/revert?prefix=a", """{"undo":2,"to":"1"}""", ProblemType.InvalidParameter),
             ("GET /v1/revert?to=1", null, ProblemType.InvalidParameter),
             ("POST /v1/revert", """{"to":"1"}""", ProblemType.InvalidParameter),
             ("POST /v1/revert?prefix=a", """{"to":"soon"}""", ProblemType.InvalidRequest),

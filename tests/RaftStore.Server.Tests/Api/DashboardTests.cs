@@ -43,9 +43,11 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
         using HttpResponseMessage again = await node.SendAsync(HttpMethod.Get, "/ui/app.js", ("If-None-Match", first.Headers.ETag!.Tag));
         using HttpResponseMessage other = await node.SendAsync(HttpMethod.Get, "/ui/style.css", ("If-None-Match", first.Headers.ETag.Tag));
         using HttpResponseMessage bare = await node.Client.GetAsync("/ui");
+        using HttpResponseMessage root = await node.SendAsync(HttpMethod.Get, "/", ("Accept", "text/html,*/*;q=0.8"));
 
         Assert.Equal((HttpStatusCode.NotModified, HttpStatusCode.OK), (again.StatusCode, other.StatusCode));
         Assert.Equal((HttpStatusCode.Found, "ui/"), (bare.StatusCode, bare.Headers.Location!.OriginalString));
+        Assert.Equal((HttpStatusCode.Found, "ui/"), (root.StatusCode, root.Headers.Location!.OriginalString));
         await ProblemAssert.IsAsync(ProblemType.NotFound, await node.Client.GetAsync("/ui/nosuch.js"));
     }
 

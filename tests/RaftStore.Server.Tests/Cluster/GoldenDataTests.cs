@@ -23,17 +23,19 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>The data directory, the snapshot and the backup target that <c>scripts/golden.sh</c> recorded for this rules version. If they no longer give the
-/// same state, the change is incompatible: raise <see cref="RulesVersion"/>, and only then record them again.</summary>
+/// <summary>The data directory, the snapshot and the backup target that <c>scripts/golden.sh</c> recorded for each rules version. If they no longer give the
+/// same state, the change is incompatible: put it behind a new <see cref="RulesVersion"/>, and never record an old one again.</summary>
 public sealed class GoldenDataTests : IDisposable
 {
     private const string Advice = "run the older version and kvctl export";
 
-    private static readonly string Archive =
-        Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Server.Tests", "Cluster", "Golden", $"rules-{RulesVersion.Latest:D}.tar.gz");
+    /// <summary>The rules version of 1.0.0-rc.1. It is repeated here, so that raising <see cref="RulesVersion.Oldest"/> fails these tests.</summary>
+    private const int FirstReleased = 16;
 
     private readonly TestCluster _cluster = new(Launchers.Any, 1);
     private readonly HttpClient _root = new() { DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Basic", "cm9vdDpzZWNyZXQ=") } };
+
+    public static TheoryData<int> Versions => [.. Enumerable.Range(FirstReleased, (int)RulesVersion.Latest - FirstReleased + 1)];
 
     private TestNode Node => _cluster.Nodes[0];
 
@@ -43,10 +45,11 @@ public sealed class GoldenDataTests : IDisposable
         _cluster.Dispose();
     }
 
-    [Fact]
-    public void Log_Replayed_GivesTheHashesOfItsWriter()
+    [Theory]
+    [MemberData(nameof(Versions))]
+    public void Log_Replayed_GivesTheHashesOfItsWriter(int version)
     {
-        string golden = Unpack();
+        string golden = Unpack(version);
         JsonNode recorded = Read(golden, "status.json")["stateHash"]!;
         BackupFile backup = BackupFile.Check(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
 
@@ -65,10 +68,11 @@ public sealed class GoldenDataTests : IDisposable
         }
     }
 
-    [Fact]
-    public async Task Directory_Started_HasTheSameKeysAndRevisions()
+    [Theory]
+    [MemberData(nameof(Versions))]
+    public async Task Directory_Started_HasTheSameKeysAndRevisions(int version)
     {
-        string golden = Unpack();
+        string golden = Unpack(version);
         using IRunningProgram process = Start(Path.Combine(golden, "data"), "--data-key-file", Path.Combine(golden, "key"));
         await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
 
@@ -76,14 +80,15 @@ public sealed class GoldenDataTests : IDisposable
         JsonNode finalized = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync())!;
         JsonNode keys = await GetAsync("/v1/kv?prefix=");
 
-        Assert.Equal(((int)RulesVersion.Latest, (int)RulesVersion.Latest), ((int)finalized["previousRulesVersion"]!, (int)finalized["rulesVersion"]!));
+        Assert.Equal((version, (int)RulesVersion.Latest), ((int)finalized["previousRulesVersion"]!, (int)finalized["rulesVersion"]!));
         Assert.True(JsonNode.DeepEquals(Read(golden, "keys.json"), keys), keys.ToJsonString());
     }
 
-    [Fact]
-    public void BackupTarget_Restored_HasTheKeysOfTheLastSnapshot()
+    [Theory]
+    [MemberData(nameof(Versions))]
+    public void BackupTarget_Restored_HasTheKeysOfTheLastSnapshot(int version)
     {
-        string golden = Unpack();
+        string golden = Unpack(version);
         using KvStore expected = BackupFile.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
         using BackupArchive archive = new(Path.Combine(golden, "target"), s3Endpoint: null, Path.Combine(golden, "key"), CancellationToken.None);
         BackupCatalog catalog = archive.List(Assert.Single(archive.ListClusters()));
@@ -198,12 +203,13 @@ public sealed class GoldenDataTests : IDisposable
         return emptied.PathOf(writer.Commit());
     }
 
-    private string Unpack()
+    private string Unpack(int version = FirstReleased)
     {
-        Assert.True(File.Exists(Archive), $"{Archive} is missing. After raising the rules version, run scripts/golden.sh.");
+        string archive = Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Server.Tests", "Cluster", "Golden", $"rules-{version}.tar.gz");
+        Assert.True(File.Exists(archive), $"{archive} is missing. After raising the rules version, run scripts/golden.sh.");
         string target = Directory.CreateDirectory(Path.Combine(_cluster.Directory, "golden")).FullName;
-        using GZipStream archive = new(File.OpenRead(Archive), CompressionMode.Decompress);
-        TarFile.ExtractToDirectory(archive, target, overwriteFiles: true);
+        using GZipStream tar = new(File.OpenRead(archive), CompressionMode.Decompress);
+        TarFile.ExtractToDirectory(tar, target, overwriteFiles: true);
         return target;
     }
 

@@ -29,7 +29,7 @@ internal sealed class HistoryClient(ClientContext context, ServiceClient client)
 
     public async Task RunAsync()
     {
-        Func<Task>[] actions = [WriteAsync, WriteAsync, WriteAsync, RevertAsync, RevertAsync, CompareAsync, FindByTimeAsync];
+        Func<Task>[] actions = [WriteAsync, WriteAsync, WriteAsync, RevertAsync, RevertAsync, UndoAsync, CompareAsync, FindByTimeAsync];
         for (; !context.IsEnding; await context.DelayAsync(_random.Between(1, 100)))
         {
             await actions[_random.Below(actions.Length)]();
@@ -140,7 +140,38 @@ internal sealed class HistoryClient(ClientContext context, ServiceClient client)
         }
     }
 
-    private void CheckRevert(RevertResponse done)
+    private async Task UndoAsync()
+    {
+        Change[] recent = [.. ChangesBetween(0, context.Reference.View.Revision).TakeLast(Keys)];
+        if (recent.Length == 0)
+        {
+            return;
+        }
+
+        long revision = recent[_random.Below(recent.Length)].Revision;
+        HashSet<string> keys = [.. ChangesBetween(revision - 1, revision).Select(change => change.Key)];
+        long sentMs = context.NowMs;
+        (RevertResponse? done, Problem? problem) = await client.UndoAsync(Prefix, revision);
+        if (problem?.Type == ProblemType.ConditionFailed)
+        {
+            SimAssert.That(ChangesBetween(revision, context.Reference.View.Revision).Any(change => keys.Contains(change.Key)),
+                $"an undo of revision {revision} fails without a change: {problem.Detail}");
+        }
+        else if (problem?.Type != ProblemType.Compacted && context.Expect("an undo", problem, sentMs))
+        {
+            CheckRevert(done!, keys);
+            if (done!.Puts + done.Deletes > 0)
+            {
+                keys.IntersectWith(ChangesBetween(done.Revision - 1, done.Revision).Select(change => change.Key));
+                SimAssert.That(!ChangesBetween(revision, done.Revision - 1).Any(change => keys.Contains(change.Key)),
+                    $"the undo of revision {revision} in revision {done.Revision} overwrites a later change");
+                context.World.Coverage.Hit("undo took back one revision");
+            }
+        }
+    }
+
+    /// <param name="scope">The only keys that may change; null for all.</param>
+    private void CheckRevert(RevertResponse done, HashSet<string>? scope = null)
     {
         long changes = done.Puts + done.Deletes;
         long previous = changes > 0 ? done.Revision - 1 : done.Revision;
@@ -149,7 +180,7 @@ internal sealed class HistoryClient(ClientContext context, ServiceClient client)
         foreach (string key in target.Keys.Union(before.Keys))
         {
             bool hasLease = target.GetValueOrDefault(key) is { Lease: not 0 } || before.GetValueOrDefault(key) is { Lease: not 0 };
-            if ((hasLease ? before : target).GetValueOrDefault(key) is { } item)
+            if ((hasLease || scope?.Contains(key) == false ? before : target).GetValueOrDefault(key) is { } item)
             {
                 expected.Add(key, item);
             }

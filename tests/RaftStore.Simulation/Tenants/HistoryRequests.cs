@@ -30,10 +30,16 @@ internal static class HistoryRequests
     });
 
     public static Task<(RevertResponse? Value, Problem? Problem)> PreviewAsync(this ServiceClient client, string prefix, Moment to) =>
-        client.ServeAsync<RevertResponse?>((host, call) => host.History.PreviewAsync(call, Encoding.ASCII.GetBytes(prefix), to));
+        client.ServeAsync<RevertResponse?>((host, call) => host.History.PreviewAsync(call, new RevertQuery(Encoding.ASCII.GetBytes(prefix), to)));
 
     public static Task<(RevertResponse? Value, Problem? Problem)> RevertAsync(this ServiceClient client, string prefix, Moment to, long? unchangedSince) =>
-        client.ServeAsync<RevertResponse?>((host, call) => host.History.RevertAsync(call, Encoding.ASCII.GetBytes(prefix), to, unchangedSince));
+        client.ServeAsync<RevertResponse?>((host, call) => host.History.RevertAsync(call, new RevertQuery(Encoding.ASCII.GetBytes(prefix), to), unchangedSince));
+
+    public static Task<(RevertResponse? Value, Problem? Problem)> UndoAsync(this ServiceClient client, string prefix, long revision)
+    {
+        RevertQuery query = new(Encoding.ASCII.GetBytes(prefix), Moment.FromRevision(revision), Kv.Commands.RevertScope.Revision);
+        return client.ServeAsync<RevertResponse?>((host, call) => host.History.RevertAsync(call, query, unchangedSince: null));
+    }
 
     private static KeyRange RangeOf(string prefix) => KeyRange.Prefix(Encoding.ASCII.GetBytes(prefix));
 

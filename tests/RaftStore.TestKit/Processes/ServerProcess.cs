@@ -41,7 +41,7 @@ public sealed class ServerProcess : IRunningProgram
     /// <summary>Runs <c>kvctl</c> and waits for it to end.</summary>
     public static async Task<(int Code, string Output)> KvctlAsync(params string[] arguments)
     {
-        using ServerProcess kvctl = StartProgram(["env", "KVCTL_TIMEOUT=40s", ServerProgram.DotnetPath, ServerProgram.KvctlPath, .. arguments]);
+        using ServerProcess kvctl = StartProgram(["env", "KVCTL_TIMEOUT=40s", .. ServerProgram.KvctlCommand, .. arguments]);
         int code = await kvctl.ExitCodeAsync();
         return (code, kvctl.Output);
     }

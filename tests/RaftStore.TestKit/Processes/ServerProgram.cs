@@ -18,6 +18,9 @@ public static class ServerProgram
     /// <summary><c>kvctl.dll</c>.</summary>
     public static string KvctlPath => Find("kvctl", "kvctl.dll");
 
+    /// <summary>The command of kvctl: the program in the variable <c>KVCTL</c>, or else <see cref="KvctlPath"/>.</summary>
+    public static string[] KvctlCommand => Environment.GetEnvironmentVariable("KVCTL") is { Length: > 0 } path ? [path] : [DotnetPath, KvctlPath];
+
     private static string Find(string project, string assembly)
     {
         string path = Path.Combine(Repository.OutputOf(project), assembly);

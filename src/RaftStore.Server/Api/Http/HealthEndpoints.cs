@@ -23,7 +23,7 @@ internal sealed class HealthEndpoints(NodeService node, HealthService health, Au
 
         // The non_learner check runs only at its own subpath of /readyz. A learner counts as ready, because it serves RaftStore's HTTP API.
         HealthCheck voter = new("non_learner", HealthImpacts.OutOfService,
-            () => node.Members?.IsLearner(node.Id) == false ? null : new("The node has no vote"), "See kvctl member list.");
+            () => node.Members?.IsVoter(node.Id) == true ? null : new("The node has no vote"), "See kvctl member list.");
         MapProbe(routes, "livez", live, live);
         MapProbe(routes, "readyz", health.Checks, [.. health.Checks, voter]);
         if (settings.ServesEtcd)

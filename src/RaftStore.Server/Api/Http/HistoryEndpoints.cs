@@ -25,7 +25,7 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
         routes.MapGet("/v1/revert", PreviewAsync).WithMetricName("revert")
             .Describe<RevertResponse>("Show what a revert would do", KeyQuery.Preview.Rows);
         routes.MapPost("/v1/revert", RevertAsync).WithMetricName("revert")
-            .Describe<RevertRequest, RevertResponse>("Put a prefix back as it was at a moment", KeyQuery.Revert.Rows);
+            .Describe<RevertRequest, RevertResponse>("Put keys back as they were at a moment, or undo one revision", KeyQuery.Revert.Rows);
     }
 
     /// <summary>Handles <c>GET /v1/revision</c>.</summary>
@@ -74,27 +74,51 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     private async ValueTask<Problem?> PreviewAsync(HttpContext context, ApiRequest request)
     {
         RequestTarget target = request.Target;
-        return KeyQuery.Preview.Check(target) ?? Require(target, Prefix) ?? Require(target, To)
+        RevertQuery? query = null;
+        return KeyQuery.Preview.Check(target) ?? ParseRevert(target, To.Of(target), Undo.Of(target), out query)
             ?? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.ChunkBytes)
-            ?? Respond(context, await history.PreviewAsync(context.ScanCall(), Prefix.Of(target), To.Of(target)!));
+            ?? Respond(context, await history.PreviewAsync(context.ScanCall(), query!));
     }
 
     /// <summary>Handles <c>POST /v1/revert</c>.</summary>
     private async ValueTask<Problem?> RevertAsync(HttpContext context, ApiRequest request)
     {
-        if ((KeyQuery.Revert.Check(request.Target) ?? Require(request.Target, Prefix)) is { } malformed)
+        if (KeyQuery.Revert.Check(request.Target) is { } malformed)
         {
             return malformed;
         }
 
         (RevertRequest body, Problem? invalid) = await bodies.ReadJsonAsync<RevertRequest>(context, request);
-        if (invalid is not null || !Moment.TryParse(body.To, out Moment? to))
+        Moment? to = null;
+        if (invalid is not null || (body.To is not null && !Moment.TryParse(body.To, out to)))
         {
             return invalid ?? JsonBody.Invalid($"'to' must be {Moment.Syntax}.");
         }
 
-        request.Audit?.NoteAbout($"revert to {to}");
-        return Respond(context, await history.RevertAsync(context.ScanCall(), Prefix.Of(request.Target), to, body.UnchangedSince));
+        if (body is { Undo: < 1 } or { Undo: not null, UnchangedSince: not null })
+        {
+            return JsonBody.Invalid("'undo' must be a revision above 0. It is its own condition, so leave out 'unchangedSince'.");
+        }
+
+        if (ParseRevert(request.Target, to, body.Undo, out RevertQuery? query) is { } problem)
+        {
+            return problem;
+        }
+
+        request.Audit?.NoteAbout(to is null ? $"undo {query!.Moment}" : $"revert to {to}");
+        return Respond(context, await history.RevertAsync(context.ScanCall(), query!, body.UnchangedSince));
+    }
+
+    private static Problem? ParseRevert(RequestTarget target, Moment? to, long? undo, out RevertQuery? query)
+    {
+        query = (to, undo, Key.Of(target), Prefix.Of(target)) switch
+        {
+            ({ } moment, null, { } key, _) => new RevertQuery(key, moment, RevertScope.Key),
+            ({ } moment, null, _, { } prefix) => new RevertQuery(prefix, moment),
+            (null, { } revision, null, var prefix) => new RevertQuery(prefix, Moment.FromRevision(revision), RevertScope.Revision),
+            _ => null,
+        };
+        return query is null ? Parameter.Invalid("Give either 'to' with 'prefix' or 'key', or 'undo' with an optional 'prefix'.") : null;
     }
 
     private static Problem? Require(RequestTarget target, Parameter parameter) =>

@@ -25,10 +25,10 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
     public static readonly KeyQuery Find = new("the revision of a moment", [AtMoment, .. Freshness]);
     public static readonly KeyQuery Log = new("a list of changes", [Key, Prefix, Start, End, Since, Until, Limit, Changes, MinDeletes, .. Freshness]);
     public static readonly KeyQuery Diff = new("a diff", [Key, Prefix, Start, End, From, To, Limit, Cursor, KeysOnly, Parameters.Encoding, .. Freshness]);
-    public static readonly KeyQuery Preview = new("the preview of a revert", [Prefix, To]);
-    public static readonly KeyQuery Revert = new("a revert", [Prefix]);
+    public static readonly KeyQuery Preview = new("the preview of a revert", [Key, Prefix, To, Undo]);
+    public static readonly KeyQuery Revert = new("a revert", [Key, Prefix]);
 
-    private static readonly Parameter[] Known = [.. Put.Rows.Union(List.Rows).Union(Watch.Rows).Union(Log.Rows).Union(Diff.Rows)];
+    private static readonly Parameter[] Known = [.. Put.Rows.Union(List.Rows).Union(Watch.Rows).Union(Log.Rows).Union(Diff.Rows).Union(Preview.Rows)];
 
     /// <summary>The keys that a query selects: one key, a prefix, or a range. Without any of these, all keys.</summary>
     public static KeyRange RangeOf(RequestTarget target)

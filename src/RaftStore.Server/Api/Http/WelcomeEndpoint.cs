@@ -2,11 +2,12 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>GET /</c>: a short welcome page for people who open the server's address in a browser.</summary>
-internal sealed class WelcomeEndpoint(CommonHeaders common, ServerSettings settings)
+/// <summary><c>GET /</c>: sends a browser to the dashboard, and tells other clients where to look. A browser has not logged in yet, so this needs no
+/// authentication, and says nothing about the node.</summary>
+internal sealed class WelcomeEndpoint(CommonHeaders common)
 {
-    private readonly byte[] _text = Encoding.UTF8.GetBytes($"""
-        RaftStore {ServerVersion.Text}, node {settings.Name}: a replicated key-value store.
+    private readonly byte[] _text = Encoding.UTF8.GetBytes("""
+        RaftStore is a replicated key-value store.
 
         /ui/          the dashboard, for a browser
         /v1/kv/KEY    read a key with GET, write it with PUT, delete it with DELETE
@@ -22,12 +23,18 @@ internal sealed class WelcomeEndpoint(CommonHeaders common, ServerSettings setti
 
     public void Map(IEndpointRouteBuilder app)
     {
-        RouteGroupBuilder routes = app.MapApiGroup("Help", "welcome", RequiredPermission.Authenticated).RequireNodeState(RequiredNodeState.None);
+        RouteGroupBuilder routes = app.MapApiGroup("Help", "welcome", RequiredPermission.None).RequireNodeState(RequiredNodeState.None);
         routes.MapGetAndHead("/", GetAsync).WithPolicy(policy => policy with { IsUnmetered = true });
     }
 
     private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
+        context.Response.Headers.Vary = "Accept";
+        if (MediaTypes.Accepts(context.Request.Headers.Accept, "text/html"))
+        {
+            context.Response.Redirect("ui/");
+        }
+
         common.Apply(context.Response);
         FixedLengthBody.Write(context.Response, "text/plain; charset=utf-8", _text);
         return ValueTask.FromResult<Problem?>(null);

@@ -5,6 +5,7 @@ const UNITS_MS = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
 
 /** A page of the log examines 100,000 changes. One search covers a million, and then asks before it keeps the node busy any longer. */
 const MAX_PAGES = 10;
+const MAX_PAGE_REVISIONS = 1000;
 
 /** A large revert can outlast several request timeouts. After this many attempts, the user decides whether to go on. */
 const MAX_ATTEMPTS = 10;
@@ -22,32 +23,42 @@ export async function findRevision(text) {
   return (await read('v1/revision', { at: Number.isNaN(when) ? text : new Date(when).toISOString() })).revision;
 }
 
-/** Reads up to `limit` revisions, newest first. If older ones may follow, `next` is their `until`. `head` is the store's revision at the first request. */
-export async function readLog(query, limit) {
+/** Keeps the newest revisions that fit in `limit` rows. Revisions with the same `rowOf` share a row. */
+function trimLog(log, { limit, rowOf }) {
+  const seen = new Set();
+  const end = log.revisions.findIndex((one, i) => seen.add(rowOf(one)).size > limit || i === MAX_PAGES * MAX_PAGE_REVISIONS);
+  if (end < 0) return log;
+  return { ...log, revisions: log.revisions.slice(0, end), next: log.revisions[end].revision };
+}
+
+/** Fills the rows with revisions, newest first. If older ones may follow, `next` is their `until`. `head` is the store's revision at the first request. */
+export async function readLog(query, rows) {
   const log = { revisions: [], next: query.until };
-  for (let pages = 0; pages === 0 || (log.next && pages < MAX_PAGES && log.revisions.length < limit); pages++) {
-    const response = await request('v1/changes', { query: { ...query, until: log.next, limit: limit - log.revisions.length, consistency: 'stale' } });
+  for (let pages = 0; pages < MAX_PAGES; pages++) {
+    const limit = log.revisions.length < rows.limit ? rows.limit : MAX_PAGE_REVISIONS;
+    const response = await request('v1/changes', { query: { ...query, until: log.next, limit, consistency: 'stale' } });
     const page = await response.json();
     log.head ??= Number(response.headers.get('RaftStore-Revision'));
     log.revisions.push(...page.revisions);
     Object.assign(log, { next: page.next, since: page.since });
+    if (!log.next || new Set(log.revisions.map(rows.rowOf)).size >= rows.limit) break;
   }
-  return log;
+  return trimLog(log, rows);
 }
 
-/** Adds the revisions since a log was read, and keeps the newest `limit`. It reads only what is new, however long the first search was. */
-export async function refreshLog(log, query, limit) {
-  const newer = await readLog({ ...query, since: log.head }, limit).catch(error => {
+/** Adds the revisions since a log was read, and keeps the newest rows. It reads only what is new, however long the first search was. */
+export async function refreshLog(log, query, rows) {
+  const newer = await readLog({ ...query, since: log.head }, rows).catch(error => {
     if (error.type !== 'compacted') throw error;
   });
-  if (!newer) return readLog(query, limit);
+  if (!newer) return readLog(query, rows);
   const revisions = newer.next ? newer.revisions : [...newer.revisions, ...log.revisions];
-  return { ...log, head: newer.head, revisions: revisions.slice(0, limit), next: revisions[limit]?.revision ?? newer.next ?? log.next };
+  return trimLog({ ...log, head: newer.head, revisions, next: newer.next ?? log.next }, rows);
 }
 
-/** Adds up to `limit` older revisions. */
-export async function extendLog(log, query, limit) {
-  const older = await readLog({ ...query, until: log.next }, limit).catch(error => {
+/** Adds older rows. */
+export async function extendLog(log, query, rows) {
+  const older = await readLog({ ...query, until: log.next }, rows).catch(error => {
     if (error.type !== 'compacted') throw error;
     return { revisions: [], since: log.next };
   });
@@ -56,9 +67,9 @@ export async function extendLog(log, query, limit) {
 
 /** Carries out a preview, and retries while the outcome is unknown. The preview keeps the idempotency key until the outcome is known, also for a later call.
  * Without it, a retry would fail with 412 because of its own first attempt. */
-export async function applyRevert(query, preview) {
+export async function applyRevert(query, preview, undo) {
   const headers = { 'Idempotency-Key': preview.idempotencyKey ??= crypto.getRandomValues(new Uint32Array(4)).join('-') };
-  const json = { to: String(preview.to), unchangedSince: preview.revision };
+  const json = undo ? { undo: Number(undo) } : { to: String(preview.to), unchangedSince: preview.revision };
   for (let attempt = 1; ; attempt++) {
     try {
       return await (await request('v1/revert', { method: 'POST', query, headers, json })).json();

@@ -5,6 +5,7 @@ import { count, duration } from './format.js';
 const COLORS = ['#6672f0', '#12a5a0', '#c45fd0', '#3d9be9', '#7da32c', '#a8815c', '#7d8aa3'];
 
 export const colorOf = id => COLORS[(id - 1) % COLORS.length];
+export const dotColorOf = ({ id, tone }) => tone === 'bad' ? 'var(--bad)' : colorOf(id);
 
 export function describeCluster(monitor) {
   const { cluster, reports } = monitor;
@@ -92,7 +93,7 @@ function findAlarms(members, leader, links, { self }) {
   const title = voters.some(member => member.isHidden) ? `${self.name} has no leader` : 'No leader';
   raise(!leader, 'bad', title, `Writes fail until ${Math.floor(voters.length / 2) + 1} of the ${voters.length} voters can reach each other.`);
   for (const { name, health, lag, lastContactMs, error, readReplica } of members) {
-    const silence = lastContactMs == null ? 'The leader has never heard from it.' : `The leader last heard from it ${duration(lastContactMs)} ago.`;
+    const silence = lastContactMs == null ? 'It has not responded to this leader.' : `The leader last heard from it ${duration(lastContactMs)} ago.`;
     raise(health === 'down' && (leader || error), readReplica ? 'warn' : 'bad', `${name} is down`,
       leader ? `${silence} Check its process and the network.` : error?.message);
     raise(health === 'cut off', readReplica ? 'warn' : 'bad', `${name} is cut off`, `${silence} Its process runs, so check the network.`);

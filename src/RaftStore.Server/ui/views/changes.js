@@ -1,4 +1,4 @@
-// Who changed what, and when; and the revert of a prefix.
+// Who changed what, and when; the undo of a revision, and the revert of a prefix.
 import { html, useState } from '../lib/preact.js';
 import { get } from '../lib/api.js';
 import { parseKey, showKey, toBase64Url } from '../lib/bytes.js';
@@ -13,35 +13,36 @@ import { keyLink } from './usage.js';
 /** Among thousands of writes per second, the deletion of a prefix would leave the feed at once. So it gets a list of its own. */
 const LARGE_DELETION_KEYS = 10;
 
-export function Changes({ parameters: { prefix = '', until, to }, monitor }) {
+export function Changes({ parameters: { prefix = '', until, to, undo, unfolded }, monitor }) {
   const bytes = parseKey(prefix);
-  return to ? html`
-    <${Card} title="Revert" note="Puts a prefix back as it was, in one new revision" actions=${html`<a href=${link('changes')}>All changes</a>`}>
-      <${MomentForm} label="Back to" action="Preview" prefix=${prefix} at=${to} isRequired
+  const note = undo ? "Takes back only this revision. To take back the prefix's later changes too, press Preview" : 'Puts a prefix back as it was';
+  return to || undo ? html`
+    <${Card} title=${undo ? `Undo revision ${undo}` : 'Revert'} note=${note} actions=${html`<a href=${link('changes')}>All changes</a>`}>
+      <${MomentForm} label="Back to" action="Preview" prefix=${prefix} at=${to ?? String(undo - 1)} isRequired
         linkTo=${fields => link('changes', { prefix: fields.prefix, to: fields.at })} />
     <//>
-    <${Revert} key="${to} ${prefix}" prefix=${bytes} to=${to} isReadOnly=${monitor.self.quota?.readOnly} />` : html`
+    <${Revert} key="${to} ${undo} ${prefix}" prefix=${bytes} to=${to} undo=${undo} isReadOnly=${monitor.self.quota?.readOnly} />` : html`
     <div class="card">
       <${MomentForm} label="Up to" action="Filter" prefix=${prefix} at=${until}
         linkTo=${fields => link('changes', { prefix: fields.prefix, until: fields.at })} />
     </div>
-    <div class="grid browser" key="${until} ${prefix}">
+    <div class="grid browser" key="${unfolded} ${until} ${prefix}">
       <${Feed} title="Large deletions" note="${LARGE_DELETION_KEYS} keys or more" empty="No large deletions" prefix=${bytes} limit=${5}
         filter=${{ until, min_deletes: LARGE_DELETION_KEYS }} />
-      <${Feed} title="Changes" note="Newest first" empty="No changes" prefix=${bytes} limit=${20} filter=${{ until }} />
+      <${Feed} title="Changes" note="Newest first" empty="No changes" prefix=${bytes} limit=${20} filter=${{ until }} foldsRepeats=${!unfolded} />
     </div>`;
 }
 
-function Revert({ prefix, to, isReadOnly }) {
+function Revert({ prefix, to, undo, isReadOnly }) {
   const query = { prefix64: toBase64Url(prefix) };
   const [refused, setRefused] = useState(null);
   const [done, setDone] = useState(null);
   const [retries, setRetries] = useState(0);
   const [run, { busy, error }] = useAction();
-  const { data: preview, error: previewError } = usePoll(() => get('v1/revert', { ...query, to }), null, [refused, retries]);
+  const { data: preview, error: previewError } = usePoll(() => get('v1/revert', { ...query, to, undo }), null, [refused, retries]);
   const revert = () => run(async () => {
     try {
-      setDone(await applyRevert(query, preview));
+      setDone(await applyRevert(query, preview, undo));
     } catch (failure) {
       if (failure.status !== 412) throw failure;
       setRefused(preview);
@@ -56,13 +57,13 @@ function Revert({ prefix, to, isReadOnly }) {
     ${previewError && html`<div><button onClick=${() => setRetries(retries + 1)}>Try again</button></div>`}
     ${!preview || preview === refused ? !previewError && html`<div class="card"><${Empty}>Comparing…<//></div>` : html`
       <div class="grid wide-left top-aligned" key=${preview.revision}>
-        <${Preview} prefix=${prefix} ...${preview} busy=${busy} isReadOnly=${isReadOnly} onConfirm=${revert} />
+        <${Preview} prefix=${prefix} ...${preview} revision=${undo ?? preview.revision} isUndo=${undo} busy=${busy} isReadOnly=${isReadOnly} onConfirm=${revert} />
         <${Feed} title="Changes to undo" note="Apart from keys with a lease" empty="No changes" prefix=${prefix} limit=${5}
-          filter=${{ since: preview.to, until: preview.revision }} />
+          filter=${{ since: preview.to, until: undo ?? preview.revision }} />
       </div>`}`;
 }
 
-function Preview({ prefix, revision, to, puts, deletes, leased, leasedKeys, busy, isReadOnly, onConfirm }) {
+function Preview({ prefix, revision, to, puts, deletes, leased, leasedKeys, isUndo, busy, isReadOnly, onConfirm }) {
   const [isAsking, setIsAsking] = useState(false);
   const isRefused = isReadOnly && puts > 0;
   const actions = puts + deletes > 0 && (isAsking ? html`
@@ -80,7 +81,8 @@ function Preview({ prefix, revision, to, puts, deletes, leased, leasedKeys, busy
         <div><dt>Are left alone</dt><dd><b>${count(leased, 'key')}</b></dd></div>
       </dl>
       ${isRefused && html`<p class="notice bad"><b>The store is read-only.</b> Set readOnly to 0 in the cluster's settings first.</p>`}
-      ${!prefix && puts + deletes > 0 && html`<p class="notice warn"><b>This reverts the whole store.</b> To keep other changes, give a prefix.</p>`}
+      ${!isUndo && !prefix && puts + deletes > 0 && html`
+        <p class="notice warn"><b>This reverts the whole store.</b> To keep other changes, give a prefix.</p>`}
       <${Leased} leased=${leased} leasedKeys=${leasedKeys} />
       ${puts + deletes > 0 ? html`<${Differences} prefix=${prefix} from=${revision} to=${to} isRevert />` : html`<${Empty}>There is nothing to revert.<//>`}
     <//>`;
@@ -101,6 +103,6 @@ const Reverted = ({ prefix, revision, puts, deletes, leased, leasedKeys }) => ht
       ${puts + deletes > 0 ? html`<b>Reverted.</b> Revision ${revision} restored ${count(puts, 'key')} and deleted ${number(deletes)}.` : 'No key changed.'}
     </span>
     <a class="button" href=${keyLink(prefix, true)}>Browse the keys</a>
-    ${puts + deletes > 0 && html`<a class="button" href=${link('changes', { prefix: showKey(prefix), to: revision - 1 })}>Undo this revert…</a>`}
+    ${puts + deletes > 0 && html`<a class="button" href=${link('changes', { prefix: showKey(prefix), undo: revision })}>Undo this revert…</a>`}
   </div>
   <${Leased} leased=${leased} leasedKeys=${leasedKeys} />`;

@@ -1,5 +1,5 @@
 import { html } from '../lib/preact.js';
-import { colorOf } from '../lib/model.js';
+import { dotColorOf } from '../lib/model.js';
 
 export const Card = ({ title, note, actions, children }) => html`
   <section class="card" aria-label=${title}>
@@ -16,7 +16,7 @@ export const Tile = ({ label, value, tone, children }) => html`
 
 export const Badge = ({ tone, children }) => html`<span class="badge ${tone}">${children}</span>`;
 export const Empty = ({ children }) => html`<p class="empty">${children}</p>`;
-export const MemberName = ({ id, name }) => html`<span class="member"><i style=${{ background: colorOf(id) }} />${name}</span>`;
+export const MemberName = member => html`<span class="member"><i style=${{ background: dotColorOf(member) }} />${member.name}</span>`;
 
 export const Failure = ({ error }) => error && html`
   <p class="notice bad" role="alert">${error.message}${error.outcome === 'unknown' && ' The change may have been applied. Check before you retry.'}</p>`;

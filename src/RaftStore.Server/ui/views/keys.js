@@ -14,8 +14,13 @@ const PAGE = 50;
 const TYPING_PAUSE_MS = 150;
 const MAX_CHANGES = 100;
 
+/** A search within names reads every name. After this many, it asks before it keeps the node busy any longer. */
+const MAX_SEARCHED = 200_000;
+
 /** Nobody can read faster changes, and the node would have to send them all. */
 const MAX_CHANGES_PER_SECOND = 2000;
+
+const folderOf = prefix => prefix.slice(0, prefix.lastIndexOf('/') + 1);
 
 export function Keys({ parameters: { prefix = '', key, at, ...now } }) {
   const create = !at && now.create;
@@ -38,6 +43,7 @@ export function Keys({ parameters: { prefix = '', key, at, ...now } }) {
         <${Search} prefix=${prefix} at=${at} />
         <${MomentForm} label="As of" action="Go" at=${at} linkTo=${fields => link('keys', { prefix, key, at: fields.at })} />
         <${Level} key="${at} ${prefix}" prefix=${parseKey(prefix)} at=${at} selected=${key} changes=${changes} />
+        ${prefix && html`<${Matches} key="matches ${changes} ${at} ${prefix}" prefix=${parseKey(prefix)} at=${at} selected=${key} />`}
       <//>
       <div class="stack">
         ${isWatching && html`<${LiveChanges} key="watch ${prefix}" prefix=${parseKey(prefix)} />`}
@@ -87,8 +93,8 @@ function Search({ prefix, at }) {
   };
   return html`
     <form role="search" onSubmit=${submit}>
-      <input ref=${input} class="key" type="search" aria-label="Prefix" placeholder="Prefix or key (press /)" spellcheck=${false} autocapitalize="off"
-        onInput=${() => navigate(TYPING_PAUSE_MS)} />
+      <input ref=${input} class="key" type="search" aria-label="Prefix" placeholder="Prefix, key or part of a name (press /)" spellcheck=${false}
+        autocapitalize="off" onInput=${() => navigate(TYPING_PAUSE_MS)} />
     </form>`;
 }
 
@@ -96,7 +102,7 @@ function Level({ prefix, at, selected, changes }) {
   const [cursors, setCursors] = useState([]);
   const query = { prefix64: toBase64Url(prefix), at, limit: PAGE, cursor: cursors.at(-1) };
   const result = usePoll(() => read('v1/prefixes', query), at ? null : 3000, [cursors, changes]);
-  const folder = prefix.slice(0, prefix.lastIndexOf('/') + 1);
+  const folder = folderOf(prefix);
   const parts = folder.match(/[^/]*\//g) ?? [];
   const entry = ({ key: base64, isPrefix, keys, bytes }) => {
     const key = atob(base64);
@@ -117,9 +123,11 @@ function Level({ prefix, at, selected, changes }) {
       ${parts.map((part, i) => html`<a class="key" href=${keyLink(parts.slice(0, i + 1).join(''), true, at)}>${showKey(part)}</a>`)}
       <span class="muted">${result.data && count(result.data.keys, 'key')}</span>
     </nav>
-    ${result.error?.status === 403 ? html`<${Empty}>You may not read all of these keys. Type a prefix that your role allows.<//>` : html`
+    ${result.error?.status === 403 ? html`
+      <${Empty}>You may not read all of these keys. Type a prefix that your role allows, and then any part of a name.<//>` : html`
       <${Loaded} result=${result}>${({ entries, cursor }) => html`
-        ${entries.length > 0 ? html`<ul class="entries">${entries.map(entry)}</ul>` : html`<${Empty}>There are no such keys.<//>`}
+        ${entries.length > 0 ? html`<ul class="entries">${entries.map(entry)}</ul>`
+          : html`<p class="muted">${prefix ? 'No key begins with this.' : 'There are no keys.'}</p>`}
         ${(cursor || cursors.length > 0) && html`
           <div class="actions">
             <button disabled=${cursors.length === 0} onClick=${() => setCursors(cursors.slice(0, -1))}>Previous</button>
@@ -127,6 +135,39 @@ function Level({ prefix, at, selected, changes }) {
             <span class="muted">Page ${cursors.length + 1}</span>
           </div>`}`}
       <//>`}`;
+}
+
+/** Searches below the folder that was typed, or everywhere if there is no such folder. It yields after each page, and leaves out what Level lists. */
+async function* searchNames(prefix, at) {
+  const level = await read('v1/prefixes', { prefix64: toBase64Url(folderOf(prefix)), at, limit: 1 });
+  const folder = level.keys > 0 ? folderOf(prefix) : '';
+  const part = showKey(prefix.slice(folder.length));
+  const isMatch = key => !key.startsWith(prefix) && showKey(key.slice(folder.length)).toLowerCase().includes(part.toLowerCase());
+  let found = { keys: [], searched: 0, more: part !== '' };
+  while (found.more) {
+    const { items, more, cursor } = await read('v1/kv', { prefix64: toBase64Url(folder), at, keys_only: true, cursor: found.cursor });
+    const keys = [...found.keys, ...items.map(item => atob(item.key)).filter(isMatch)];
+    found = { part, keys, searched: found.searched + items.length, more, cursor };
+    yield found;
+  }
+}
+
+function Matches({ prefix, at, selected }) {
+  const [search] = useState(() => searchNames(prefix, at));
+  const [{ part, keys = [], searched = 0, more = true, error }, setFound] = useState({});
+  const [rounds, setRounds] = useState(1);
+  const isSearching = more && !error && keys.length < rounds * PAGE && searched < rounds * MAX_SEARCHED;
+  useEffect(() => {
+    if (isSearching) search.next().then(({ value }) => setFound(value ?? { more: false }), failure => setFound({ error: failure }));
+  }, [isSearching, searched]);
+  if (error) return error.status !== 403 && html`<${Failure} error=${error} />`;
+  return part && html`
+    <p class="muted">“${part}” is inside ${number(keys.length)} of ${more && 'the first '}${count(searched, 'name')}${isSearching ? '…' : '.'}</p>
+    <ul class="entries">
+      ${keys.slice(0, rounds * PAGE).map(showKey).map(key => html`
+        <li><a href=${link('keys', { prefix: showKey(prefix), key, at })} aria-current=${key === selected}><span class="key">${key}</span></a></li>`)}
+    </ul>
+    ${!isSearching && (more || keys.length > rounds * PAGE) && html`<button onClick=${() => setRounds(rounds + 1)}>Find more</button>`}`;
 }
 
 function LiveChanges({ prefix }) {

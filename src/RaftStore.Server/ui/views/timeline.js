@@ -18,17 +18,22 @@ const KINDS = {
   'member-removed': ['warn', event => `${event.member} was removed`],
 };
 
-export const Timeline = ({ model: { events, leader } }) => html`
-  <${Card} title="Timeline" note="Elections and membership changes">
+export const Timeline = ({ model: { events, leader, members } }) => html`
+  <${Card} title="Timeline" note="Outages, elections and membership changes">
     <${Terms} events=${events} hasLeader=${leader} />
     ${events.length === 0 ? html`<${Empty}>No events yet.<//>` : html`
       <ol class="timeline" tabindex="0">
+        ${members.filter(member => ['down', 'cut off'].includes(member.health)).map(Outage)}
         ${events.slice(0, MAX_EVENTS).map(event => {
           const [tone, describe] = KINDS[event.kind] ?? ['', () => `${event.member}: ${event.kind}`];
           return html`<li><i class=${tone} /><span>${describe(event)}</span><time title="${duration(Date.now() - event.at)} ago">${time(event.at)}</time></li>`;
         })}
       </ol>`}
   <//>`;
+
+/** A dead member records no event, so its outage heads the list while it lasts. Only a leader that has heard from it knows for how long. */
+const Outage = ({ name, health, lastContactMs }) => html`
+  <li><i class="bad" /><b>${name} is ${health}</b><time>${lastContactMs ? `for ${duration(lastContactMs)}` : 'now'}</time></li>`;
 
 /** One segment per term, as wide as the time until the next election. */
 function Terms({ events, hasLeader }) {

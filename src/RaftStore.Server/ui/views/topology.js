@@ -2,7 +2,7 @@
 import { html, useState } from '../lib/preact.js';
 import { count } from '../lib/format.js';
 import { useAction } from '../lib/hooks.js';
-import { colorOf } from '../lib/model.js';
+import { dotColorOf } from '../lib/model.js';
 import { Card, Failure } from './components.js';
 
 const WIDTH = 560;
@@ -73,7 +73,7 @@ function Node({ member: { id, name, role, zone, health, tone, lag }, place, isSe
       aria-label="${name}, ${role}, ${health}" ...${behaviour}>
       <title>${name}</title>
       <rect width="160" height="70" rx="12" />
-      <circle cx="18" cy="19" r="5" fill=${colorOf(id)} />
+      <circle cx="18" cy="19" r="5" fill=${dotColorOf({ id, tone })} />
       <text class="name" x="30" y="24">${shorten(name, 13)}</text>
       <text class="role" x="13" y="42">${zone ? shorten(`${role} · ${zone}`, 23) : role}</text>
       <text class="state" x="13" y="59">${state}</text>

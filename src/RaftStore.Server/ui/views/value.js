@@ -40,6 +40,16 @@ function draftOf(bytes, wantsHex) {
   return text === null || text.includes('\r') ? { isHex: true, text: toHex(bytes) } : { isHex: false, text };
 }
 
+/** Why a value is not JSON; null if it is. */
+function findJsonError(bytes) {
+  try {
+    JSON.parse(new TextDecoder().decode(bytes));
+    return null;
+  } catch (error) {
+    return error.message;
+  }
+}
+
 /** Edits `bytes`, and saves only if the key is still as in `base`. With `nameHint` instead of `name`, it also asks for the key. */
 export function Editor({ name, nameHint, base, bytes, onDone }) {
   const [draft, setDraft] = useState(() => draftOf(bytes));
@@ -50,12 +60,20 @@ export function Editor({ name, nameHint, base, bytes, onDone }) {
   const save = event => {
     event.preventDefault();
     run(async () => {
-      const [key, mine] = [name ?? parseKey(newName), bytesOf()];
+      const key = name ?? parseKey(newName);
+      const mine = bytesOf();
+      const replaced = conflict?.theirs ?? base;
+      const wasJson = replaced.bytes && !findJsonError(replaced.bytes);
+      const jsonError = wasJson && findJsonError(mine);
+      if (jsonError && !draft.jsonError) {
+        setDraft({ ...draft, jsonError });
+        return;
+      }
       try {
-        await writeKey(key, mine, conflict?.theirs ?? base);
+        await writeKey(key, mine, replaced);
         onDone(key);
       } catch (failure) {
-        if (failure.type !== 'condition-failed') throw failure;
+        if (failure.type !== 'condition-failed' && failure.type !== 'lease-not-found') throw failure;
         setConflict({ theirs: await readKey(key), mine });
       }
     });
@@ -66,6 +84,7 @@ export function Editor({ name, nameHint, base, bytes, onDone }) {
     setDraft(next);
   });
   const load = ({ target: { files: [file] } }) => file && run(async () => setDraft(draftOf(new Uint8Array(await file.arrayBuffer()))));
+  const edit = event => setDraft({ isHex: draft.isHex, text: event.target.value });
   const rename = event => {
     setNewName(event.target.value);
     setConflict(null);
@@ -73,11 +92,14 @@ export function Editor({ name, nameHint, base, bytes, onDone }) {
   return html`
     <form class="stack" onSubmit=${save}>
       ${name == null && html`<label>Key<input class="key" required spellcheck=${false} value=${newName} onInput=${rename} /></label>`}
-      <textarea aria-label="Value" rows="10" spellcheck=${false} value=${draft.text} onInput=${event => setDraft({ ...draft, text: event.target.value })} />
+      <textarea aria-label="Value" rows="10" spellcheck=${false} value=${draft.text} onInput=${edit} />
       ${conflict && html`<${Conflict} ...${conflict} />`}
+      ${draft.jsonError && html`<p class="notice warn" role="alert"><b>Not saved.</b> The value was valid JSON, and yours is not. ${draft.jsonError}</p>`}
       <${Failure} error=${error} />
       <div class="actions">
-        <button class=${conflict ? 'danger' : 'primary'} disabled=${busy}>${conflict ? 'Overwrite' : 'Save'}</button>
+        <button class=${conflict || draft.jsonError ? 'danger' : 'primary'} disabled=${busy}>
+          ${conflict ? 'Overwrite' : 'Save'}${draft.jsonError && ' anyway'}
+        </button>
         <button type="button" onClick=${() => onDone()}>Cancel</button>
         <button type="button" aria-pressed=${draft.isHex} onClick=${toggleHex}>Hex</button>
         <input type="file" aria-label="Load a file" onChange=${load} />

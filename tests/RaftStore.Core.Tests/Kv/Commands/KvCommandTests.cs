@@ -49,7 +49,7 @@ public sealed class KvCommandTests
         }).ToBytes(),
         new LoginCommand(new Kv.Tables.LoginSession(1, 2, 3, 4), 5).ToBytes(),
         new SetClockCommand(TimeMs: 0x0102030405, IdleMs: 3).ToBytes(),
-        new RevertCommand("a/"u8.ToArray(), To: 1, UnchangedSince: 258).ToBytes(),
+        new RevertCommand("a/"u8.ToArray(), To: 1, UnchangedSince: 258, RevertScope.Key).ToBytes(),
         new SetQuotaCommand("a/"u8.ToArray(), MaxBytes: 258).ToBytes(),
     ];
 
@@ -129,7 +129,7 @@ public sealed class KvCommandTests
     public void SetClockAndRevert_Encoded_HaveGoldenBytes()
     {
         Assert.Equal("17010000" + "02000000" + "0300000000000000" + "0504030201000000", Convert.ToHexString(Samples[^3]));
-        Assert.Equal("18010000" + "02000000" + "0100000000000000" + "0201000000000000" + "612F", Convert.ToHexString(Samples[^2]));
+        Assert.Equal("18010000" + "02000000" + "0100000000000000" + "0201000000000000" + "0100000000000000" + "612F", Convert.ToHexString(Samples[^2]));
     }
 
     [Fact]
@@ -329,8 +329,10 @@ public sealed class KvCommandTests
     [InlineData("1701000002000000" + "FEFFFFFFFFFFFFFF" + "0100000000000000")]
     [InlineData("1701000002000000" + "0100000000000000" + "0000000000000000")]
     [InlineData("1701000002000000" + "0100000000000000" + "0000000000000100")]
-    [InlineData("1801000000000000" + "FFFFFFFFFFFFFFFF" + "0100000000000000")]
-    [InlineData("1801000000000000" + "0200000000000000" + "0100000000000000")]
+    [InlineData("1801000000000000" + "FFFFFFFFFFFFFFFF" + "0100000000000000" + "0000000000000000")]
+    [InlineData("1801000000000000" + "0200000000000000" + "0100000000000000" + "0000000000000000")]
+    [InlineData("1801000000000000" + "0100000000000000" + "0300000000000000" + "0200000000000000")]
+    [InlineData("1801000000000000" + "0100000000000000" + "0200000000000000" + "0300000000000000")]
     public void Apply_InvalidHeader_IsUnknown(string hex) => AssertUnknown(Convert.FromHexString(hex));
 
     [Fact]

@@ -16,7 +16,7 @@ namespace RaftStore.Kv.Tests.History;
 public sealed class HistoryModelTests
 {
     private const long StartMs = 1_700_000_000_000;
-    private const int Rounds = 150;
+    private const int Rounds = 250;
 
     private static readonly string[] Prefixes = ["", "", "a", "b", "b000", "b0001", "c", "d"];
 
@@ -51,7 +51,7 @@ public sealed class HistoryModelTests
 
         // Most of the index is then older than any revision that can be read.
         Apply(CompactCommand.Encode(View.Revision));
-        Action[] actions = [Write, Write, Write, CheckRevert, CheckRevert, CheckDiff, CheckLog];
+        Action[] actions = [Write, Write, Write, CheckRevert, CheckRevert, CheckUndo, CheckDiff, CheckLog];
         for (int round = 1; round <= Rounds; round++)
         {
             actions[_random.Next(actions.Length)]();
@@ -59,7 +59,8 @@ public sealed class HistoryModelTests
         }
 
         Assert.Equal(_model.Items.Select(pair => (pair.Key, pair.Value)), View.ItemsAt(View.Revision).Select(item => (Bytes.Text(item.Key), Naive(item))));
-        Assert.Equal(["diff had pages", "leased keys left", "log had pages", "refused", "reverted"], _seen.Order(StringComparer.Ordinal));
+        Assert.Equal(
+            ["diff had pages", "leased keys left", "log had pages", "refused", "reverted", "undo refused", "undone"], _seen.Order(StringComparer.Ordinal));
     }
 
     private static string KeyOf(char letter, int number) => Bytes.Text(Bytes.Numbered($"{letter}", number));
@@ -148,10 +149,41 @@ public sealed class HistoryModelTests
         }
     }
 
+    private void CheckUndo()
+    {
+        string prefix = DrawPrefix();
+        long now = View.Revision;
+        long revision = DrawRevision() + 1;
+
+        KvResult result = Apply(RevertCommand.Undo(Bytes.Of(prefix), revision).Encode());
+
+        if (revision > now)
+        {
+            Assert.Equal(KvStatus.FutureRevision, result.Status);
+            return;
+        }
+
+        NaiveChange[] changes = [.. _model.ChangesBetween(prefix, revision - 1, revision)];
+        HashSet<string> later = [.. _model.ChangesBetween(prefix, revision, now).Select(change => change.Key)];
+        if (result.Status == KvStatus.RangeChanged)
+        {
+            Assert.Contains(changes, change => later.Contains(change.Key));
+            _seen.Add("undo refused");
+            return;
+        }
+
+        NaiveChange[] undone = [.. changes.Where(change => change.Differs && !change.HasLease)];
+        Record(undone.Select(change => (change.Key, change.Before)));
+        Assert.Equal((KvStatus.Done, undone.Length), (result.Status, (int)(result.Version + result.Deleted)));
+        Assert.DoesNotContain(undone, change => later.Contains(change.Key));
+        Assert.All(undone, change => Assert.Equal(change.Before, View.TryGet(Bytes.Of(change.Key), View.Revision, out KvItem item) ? Naive(item) : null));
+        See("undone", undone.Length > 0 && later.Count > 0);
+    }
+
     private void CheckPreview(string prefix, long to)
     {
         using KvReader reader = _store.OpenReader()!;
-        RevertPreview preview = new(reader, Bytes.Of(prefix), to);
+        RevertPreview preview = new(reader, new RevertCommand(Bytes.Of(prefix), to));
         Run(preview.Step);
 
         NaiveChange[] written = _model.Compare(prefix, to, reader.View.Revision);

@@ -114,7 +114,9 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
 
     private Gen<byte[]> Revert => Gen.Select(
         Gen.OneOf(key, Gen.Const(Array.Empty<byte>())), Gen.Frequency((6, Gen.Long[0, 6]), (1, Positive)), Gen.OneOf(Gen.Const(long.MaxValue), Positive),
-        (prefix, to, unchangedSince) => new RevertCommand(prefix, to, Math.Max(to, unchangedSince)).ToBytes());
+        Gen.Enum<RevertScope>(),
+        (prefix, to, unchangedSince, scope) => scope == RevertScope.Revision
+            ? RevertCommand.Undo(prefix, Math.Max(1, to)).ToBytes() : new RevertCommand(prefix, to, Math.Max(to, unchangedSince), scope).ToBytes());
 
     private Gen<byte[]> Read => Gen.Select(
         Range, Gen.OneOf(0, 1, 2, int.MaxValue), Gen.OneOf(Gen.Const(RangeSortOrder.Key), Gen.Enum<RangeSortOrder>()), Gen.Int[0, 9], Optional.Array[5],

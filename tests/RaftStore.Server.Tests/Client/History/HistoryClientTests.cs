@@ -77,12 +77,12 @@ public sealed class HistoryClientTests(NodeWithUsers node) : IClassFixture<NodeW
     {
         Moment to = Moment.FromRevision((await _store.PutAsync("undo/a", "1")).Revision);
         await _store.Txn().Delete("undo/a").Put("undo/held", "1", TimeSpan.FromHours(1)).CommitAsync();
-        RevertResult outdated = await _store.History.PreviewRevertAsync("undo/", to);
+        RevertResult outdated = await _store.History.PreviewRevertAsync(KeyRange.Prefix("undo/"), to);
         await _store.PutAsync("undo/b", "1");
 
-        RevertResult refused = await _store.History.RevertAsync("undo/", to, new RevertOptions { UnchangedSince = outdated.Revision });
-        RevertResult preview = await _store.History.PreviewRevertAsync("undo/", to);
-        RevertResult done = await _store.History.RevertAsync("undo/", to, new RevertOptions { UnchangedSince = preview.Revision });
+        RevertResult refused = await _store.History.RevertAsync(KeyRange.Prefix("undo/"), to, new RevertOptions { UnchangedSince = outdated.Revision });
+        RevertResult preview = await _store.History.PreviewRevertAsync(KeyRange.Prefix("undo/"), to);
+        RevertResult done = await _store.History.RevertAsync(KeyRange.Prefix("undo/"), to, new RevertOptions { UnchangedSince = preview.Revision });
 
         Assert.Equal((false, false, true), (refused.Applied, preview.Applied, done.Applied));
         Assert.Equal((preview.Revision + 1, 1, 1, "undo/held"), (done.Revision, done.Puts, done.Deletes, Assert.Single(done.LeasedKeys).ToString()));
@@ -101,7 +101,8 @@ public sealed class HistoryClientTests(NodeWithUsers node) : IClassFixture<NodeW
         });
         await using RaftStoreClient client = Clients.OnClock(clock, TimeSpan.FromSeconds(10), server.Endpoint);
 
-        RevertResult result = await client.History.RevertAsync("p", Moment.FromAge(TimeSpan.FromMinutes(10)), new RevertOptions { IdempotencyKey = "once" });
+        RevertResult result =
+            await client.History.RevertAsync(KeyRange.Prefix("p"), Moment.FromAge(TimeSpan.FromMinutes(10)), new RevertOptions { IdempotencyKey = "once" });
 
         Assert.Equal(9, result.Revision);
         Assert.Matches(@"^/v1/revision\?at=\d{4}-.*Z$", server.Requests[0].Target);

@@ -49,7 +49,8 @@ public sealed class ScopedClientTests(NodeWithUsers node) : IClassFixture<NodeWi
         [
             (await store.GetAsync(key))!.Key, put.Previous!.Key, txn.Operations[0].Nested!.Operations[0].Entry!.Key, change.Entry.Key, change.Previous!.Key,
             (await store.Leases.GetAsync(lease.Id, withKeys: true))!.Keys![0], (await store.History.LogAsync(KeyRange.All).FirstAsync()).Changes[0].Key,
-            (await store.History.DiffAsync(KeyRange.All, first).SingleAsync()).After!.Key, (await store.History.PreviewRevertAsync("", first)).LeasedKeys[0],
+            (await store.History.DiffAsync(KeyRange.All, first).SingleAsync()).After!.Key,
+            (await store.History.PreviewRevertAsync(KeyRange.All, first)).LeasedKeys[0],
         ];
         Assert.All(keys, seen => Assert.Equal(key, seen.ToString()));
         Assert.True((await store.FollowAsync("").FirstAsync()).ContainsKey(key));

@@ -44,7 +44,7 @@ public sealed class MemoryCaseTests : IDisposable
 
         // A full store keeps no history, so the list's revision is gone at once.
         using ServerProcess list = ServerProcess.StartProgram(
-            [ServerProgram.DotnetPath, ServerProgram.KvctlPath, "list", "k/", "--keys-only", "--timeout", "50s", "--endpoints", follower.ClientAddress]);
+            [.. ServerProgram.KvctlCommand, "list", "k/", "--keys-only", "--timeout", "50s", "--endpoints", follower.ClientAddress]);
         await _cluster.HoldsAsync("kvctl has listed",
             async () => await etcd.PutAsync(Text(KeyOf(0, 202)), new string('v', 32)) > 0 && list.HasExited, Eventually.Deadline * 5);
         int code = await list.ExitCodeAsync();

@@ -15,7 +15,7 @@ public sealed class MirrorTests
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller source = new(from.Nodes[0].ClientUrl);
         using EtcdCaller target = new(to.Nodes[0].ClientUrl);
-        using ServerProcess mirror = ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath,
+        using ServerProcess mirror = ServerProcess.StartProgram([.. ServerProgram.KvctlCommand,
             "mirror", "--from", from.Nodes[0].ClientAddress, "--prefix", "p/", "--endpoints", to.Nodes[0].ClientAddress]);
         await mirror.PrintsAsync("following");
 

@@ -81,11 +81,38 @@ public sealed class MemberCommandTests
     [Fact]
     public async Task Replace_EndpointOfTheOldMember_AdvisesToJoinAtAnother()
     {
-        using var server = new ScriptedServer(request => Reply.Json(200, request.Method == "POST" ? """{"id":"4","name":"n1","members":[]}""" : Cluster));
+        Uri other = ScriptedServer.RefusingEndpoint();
+        using ScriptedServer server = Node("""{"id":"1","name":"n1"}""", """{"enabled":false}""", $"http://{other.Authority}");
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "replace", "n1", "--peer", "h:4");
 
         Assert.Equal((0, ""), (ran.Code, ran.Error));
-        Assert.Contains("--join http://h:12 --peer-listen 0.0.0.0:4 --peer-advertise h:4 --insecure\n", ran.Text);
+        Assert.Contains(
+            $"DIRECTORY --listen http://ADDRESS:PORT --join http://{other.Authority} --peer-listen 0.0.0.0:4 --peer-advertise h:4 --insecure\n", ran.Text);
     }
+
+    [Theory]
+    [InlineData("member replace n1 --peer h:4")]
+    [InlineData("member replace n1 --peer 127.0.0.1:4")]
+    [InlineData("member add n4 --peer h:4 --force")]
+    public async Task NewMember_ProtectedCluster_GetsEveryFlag(string line)
+    {
+        const string Status = """{"id":"1","name":"n1","certificates":[{"for":"nodes","notAfter":"2030-01-01T00:00:00Z"}],"dataKeys":{"current":"0a"}}""";
+        using ScriptedServer server = Node(Status, """{"enabled":true}""", $"https://{ScriptedServer.RefusingEndpoint().Authority}");
+
+        Shell.Ran ran = await Shell.RunAsync(server, line.Split(' '));
+
+        Assert.All(["tls-cert", "tls-key", "peer-tls-cert", "peer-tls-key", "peer-tls-ca", "data-key-file", "join-token-file"],
+            flag => Assert.Contains($" --{flag} FILE", ran.Text));
+        Assert.DoesNotContain("--insecure", ran.Text);
+    }
+
+    /// <summary>Node n1, in a cluster whose n2 has the given client address.</summary>
+    private static ScriptedServer Node(string status, string auth, string client) => new(request => Reply.Json(200, request.Target switch
+    {
+        "/v1/status" => status,
+        "/v1/auth" => auth,
+        "/v1/cluster" => Cluster.Replace("http://h:11", "https://h:11").Replace("http://h:12", client),
+        _ => """{"id":"4","name":"n1","members":[]}""",
+    }));
 }

@@ -11,7 +11,7 @@ public sealed class StatusCommandTests
         using ScriptedServer two = Node("n2", "follower", "n1", applied: 98);
         using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n2", two.Endpoint), ("n1", null)]);
 
-        Shell.Ran ran = await Shell.RunAsync([two.Endpoint, one.Endpoint], "status");
+        Shell.Ran ran = await Shell.RunAsync([two.Endpoint, one.Endpoint], "status", "--wide");
 
         string[] lines = [.. ran.Text.Split('\n').Where(line => line.Trim().Length > 0)];
         Assert.Equal("cluster 000000000000000c, leader n1, term 4", lines[0]);
@@ -46,6 +46,31 @@ public sealed class StatusCommandTests
         Shell.Ran ran = await Shell.RunAsync(slow, "status", "--timeout", "30s");
 
         Assert.Contains("leader n1, term 4", ran.Text);
+    }
+
+    [Fact]
+    public async Task Status_DetailsAndMemory_AreShownOnlyOnRequest()
+    {
+        using ScriptedServer one = new(Reply.Json(200, """
+            {"id":"1","name":"n1","role":"leader","leader":"n1","members":[],"memory":{"usedBytes":1,"limitBytes":9,"parts":{"state":1}}}
+            """));
+
+        Assert.DoesNotMatch("state hash|memory", (await Shell.RunAsync(one, "status")).Text);
+        Assert.Matches("(?s)state hash.*memory of n1", (await Shell.RunAsync(one, "status", "--wide")).Text);
+    }
+
+    [Fact]
+    public async Task Status_ElectionDuringTheWaitForAFrozenNode_ShowsTheNewLeader()
+    {
+        const string Candidate = """{"id":"1","name":"n1","role":"candidate","term":5}""";
+        const string Leader = """{"id":"1","name":"n1","role":"leader","term":5,"leader":"n1","members":[]}""";
+        using ScriptedServer frozen = new(Reply.Silence);
+        using ScriptedServer one = new((_, before) => Reply.Json(200, before == 0 ? Candidate : Leader));
+
+        Shell.Ran ran = await Shell.RunAsync([one.Endpoint, frozen.Endpoint], "status", "--timeout", "30s");
+
+        Assert.Contains(", leader n1, term 5", ran.Text);
+        Assert.Contains("unreachable", ran.Text);
     }
 
     [Fact]
@@ -163,7 +188,7 @@ public sealed class StatusCommandTests
 
         string[] lines = ran.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.All(lines, line => Assert.InRange(line.Length, 1, 80));
-        Assert.Equal(["member", "address", "role", "lag", "revision", "keys", "health"], Words(lines[1]).Where(word => word is not ("term" or "commit")));
+        Assert.Equal(["member", "address", "role", "lag", "version", "health"], Words(lines[1]));
         Assert.EndsWith("healthy", lines[3]);
         Assert.EndsWith("unreachable", lines[4]);
     }

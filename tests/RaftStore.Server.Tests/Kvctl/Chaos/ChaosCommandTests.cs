@@ -26,6 +26,27 @@ public sealed class ChaosCommandTests : IDisposable
         Assert.Equal("""{"to":["n1","n2"],"from":["n1","n2"],"drop":true,"delayMs":0}""", Asked(3));
     }
 
+    [Theory]
+    [InlineData("isolate leader", "n2 is cut")]
+    [InlineData("partition 1,leader 3", "n1, n2 | n3")]
+    [InlineData("oneway 1 leader", "from n1 to n2")]
+    [InlineData("delay 10ms leader", "from n2 are")]
+    [InlineData("stall leader", "log of n2")]
+    [InlineData("skew leader 2", "clock of n2")]
+    [InlineData("heal leader", "n2: healed")]
+    public async Task EveryFault_TheWordLeader_NamesTheLeader(string line, string said) => Assert.Contains(said, (await RunAsync(line.Split(' '))).Text);
+
+    [Fact]
+    public async Task Isolate_FollowersReportADeadLeader_ChangesNothing()
+    {
+        _nodes[1].Dispose();
+
+        Shell.Ran ran = await RunAsync("isolate", "leader");
+
+        ran.AssertReports(4, "No node reports a leader");
+        Assert.Equal("", Asked(1));
+    }
+
     [Fact]
     public async Task Zone_TwoNodes_AreCutOffTogether()
     {
@@ -222,6 +243,7 @@ public sealed class ChaosCommandTests : IDisposable
         "/v1/faults" when number == 2 && request.Method == "GET"
             => Reply.Json(200,
             """{"to":[{"peer":"n1","drop":true,"delayMs":0}],"from":[{"peer":"n3","drop":false,"delayMs":40}],"stallLogMs":9,"tickFactor":0.5,"framesDropped":3,"framesDelayed":4}"""),
+        "/readyz/linearizable_read" => Reply.Empty(200, "RaftStore-Leader: n2"),
         "/v1/faults" => Reply.Json(200, NoFaults),
         _ => Reply.Problem(404, "not-found", null),
     });

@@ -19,6 +19,19 @@ public sealed class CheckReportTests
     }
 
     [Fact]
+    public void Charts_EarlyPause_KeepsItsLabelOffTheTitle()
+    {
+        XElement svg = XElement.Parse(CheckCharts.Svg(Summary([.. Enumerable.Range(2, 58).Select(second => Put($"v{second}", second))], 60)));
+        XElement title = svg.Elements("text").Single(text => text.Value == "Operations per second");
+        XElement label = svg.Elements("text").Single(text => text.Value.StartsWith("longest time"));
+
+        // A letter takes about 7 pixels, and 8 in bold. The label is centered.
+        double titleEnd = (double)title.Attribute("x")! + (8 * title.Value.Length);
+        double labelStart = (double)label.Attribute("x")! - (3.5 * label.Value.Length);
+        Assert.True(titleEnd < labelStart, $"The title ends at {titleEnd}, and the label starts at {labelStart}.");
+    }
+
+    [Fact]
     public void Page_HostileNames_AreEscaped()
     {
         CheckSummary summary = Summary(

@@ -57,6 +57,7 @@ internal static class Shell
             Output = output,
             Error = error,
             IsOutputTerminal = isTerminal,
+            ReadSecret = isTerminal && input.Length > 0 ? () => "" : null,
             ErrorWidth = () => isTerminal ? 80 : null,
             Environment = environment,
         }, interrupt);

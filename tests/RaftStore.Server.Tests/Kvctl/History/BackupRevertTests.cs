@@ -108,7 +108,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
 
         foreach ((string key, bool isApplied) in new[] { ("app/00000", false), ($"app/{keys - 1:00000}", false), ("app/00001-registration", true) })
         {
-            BackupComparison compared = await BackupComparison.ReadAsync(_client, [.. "app/"u8], backup, CancellationToken.None);
+            BackupComparison compared = await BackupComparison.ReadAsync(_client, App, backup, CancellationToken.None);
             await _client.PutAsync(key, "theirs");
 
             Assert.Equal(isApplied, await steps.CommitAsync(new(session, keys), compared.Changes, compared.Revision, CancellationToken.None) is not null);

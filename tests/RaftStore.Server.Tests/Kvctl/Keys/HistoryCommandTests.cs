@@ -156,17 +156,6 @@ public sealed class HistoryCommandTests
     }
 
     [Fact]
-    public async Task DelPrefix_OnATerminal_SaysHowToUndoIt()
-    {
-        using var server = new ScriptedServer(Reply.Json(200, """{"revision":10,"deleted":7}"""));
-
-        Shell.Ran ran = await Shell.RunAsync(
-            ["del", "--prefix", "it's/", "--timeout", "80s", "--endpoints", server.Endpoint.ToString()], [], isTerminal: true, _ => null);
-
-        Assert.Equal(("deleted 7, revision 10\n", "kvctl: to undo this: kvctl revert 'it'\\''s/' --to 9\n"), (ran.Text, ran.Error));
-    }
-
-    [Fact]
     public async Task Get_CompactedRevision_ExitsWith2NotAsMissing()
     {
         using var server = new ScriptedServer(Reply.Problem(410, "compacted", null));

@@ -33,6 +33,15 @@ public sealed class ClusterCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task Kill_IdOfAReplacedNode_NamesThatNode()
+    {
+        Directory.CreateDirectory(_cluster.Data(2));
+        await File.WriteAllTextAsync(Path.Combine(_cluster.Data(2), "identity.json"), """{ "node": 14, "name": "n2" }""");
+
+        Assert.Equal("n2 is not running.\n", (await RunAsync("kill 14")).Error);
+    }
+
+    [Fact]
     public async Task Down_PausedNode_EndsWithoutBeingKilled()
     {
         Assert.True(NodeProcess.TryStart(["sleep", "600"], _cluster.Log(2), _cluster.RunFile(2, "pid")));
@@ -77,7 +86,7 @@ public sealed class ClusterCommandTests : IDisposable
     [InlineData("up 4", "A cluster has 3 or 5 nodes, not '4'.")]
     [InlineData("up --tls", "DATA_DIR holds a cluster without TLS.")]
     [InlineData("kill", "Which node?")]
-    [InlineData("kill 4", "There is no node '4': this cluster has n1 to n3.")]
+    [InlineData("kill 4", "there is no node '4'; there are n1, n2, n3")]
     [InlineData("wipe --endpoints 127.0.0.1:1", "--endpoints does not apply")]
     public async Task Command_WrongArgument_ExitsWith2(string line, string message)
     {

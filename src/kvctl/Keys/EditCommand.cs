@@ -1,0 +1,182 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Keys;
+
+/// <summary><c>kvctl edit KEY</c>: changes a value in an editor, and saves it with compare-and-swap.</summary>
+internal sealed class EditCommand
+{
+    /// <summary>Standard JSON, and that of .NET's configuration files.</summary>
+    private static readonly JsonDocumentOptions[] JsonDialects = [default, new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip }];
+
+    private readonly TextArgument _key = new("KEY", "The key. It is created if it does not exist.");
+    private readonly YesOption _yes = new();
+
+    public static Command Create()
+    {
+        EditCommand edit = new();
+        var command = new Command("edit", "Opens a value in $EDITOR, and saves it. The key keeps its lease. Asks before it empties a value or makes valid "
+            + "JSON invalid. Exits with 3 if the key changed meanwhile. If your text is not saved, it stays in a file.")
+        {
+            edit._key, edit._yes,
+        };
+        command.SetAction(isWrite: true, edit.RunAsync);
+        return command;
+    }
+
+    private async Task<int> RunAsync(Session session, CancellationToken cancellationToken)
+    {
+        string name = _key.GetValue(session);
+        byte[] key = Session.KeyBytes("key", name);
+        StoreEntry? stored = await session.Client.GetAsync(key, cancellationToken: cancellationToken);
+        if (stored is null && name.EndsWith('/') && await PrefixHint.TryNoteAsync(session, name, "list", cancellationToken))
+        {
+            return ExitCode.NotFound;
+        }
+
+        stored ??= new StoreEntry(key, default);
+        if (!DiffPrinter.IsText(stored.Value.Span))
+        {
+            throw new UsageException("the value is not text, and an editor could damage it. Use kvctl get and kvctl put --file");
+        }
+
+        string draft = CreateDraft(stored);
+        bool keepsDraft = true;
+        try
+        {
+            int editorCode = await RunEditorAsync(session, draft);
+            byte[] edited = await ReadDraftAsync(draft, stored.Value);
+            keepsDraft = !stored.Value.Span.SequenceEqual(edited);
+            if (editorCode != 0)
+            {
+                throw new UsageException($"the editor exited with {editorCode}, so nothing was changed. The variable EDITOR chooses the editor");
+            }
+
+            if (!keepsDraft)
+            {
+                session.Note("the value is unchanged, so nothing was saved. A graphical editor must wait for its window, as with EDITOR='code --wait'");
+                return ExitCode.Ok;
+            }
+
+            int code = await SaveAsync(session, stored, edited, cancellationToken);
+            keepsDraft = code != ExitCode.Ok;
+            return code;
+        }
+        finally
+        {
+            if (keepsDraft && File.Exists(draft))
+            {
+                session.Note($"your text is kept in {draft}");
+                session.Note($"to compare it with the stored value: kvctl get {TextFormat.ShellWord(name)} | diff - {TextFormat.ShellWord(draft)}");
+            }
+            else if (Directory.GetParent(draft) is { Exists: true } directory)
+            {
+                directory.Delete(recursive: true);
+            }
+        }
+    }
+
+    private async Task<int> SaveAsync(Session session, StoreEntry stored, byte[] edited, CancellationToken cancellationToken)
+    {
+        if (FindMistake(stored.Value, edited) is { } mistake)
+        {
+            session.Note($"warning: {mistake}");
+            if (!await _yes.ConfirmAsync(session, "Save it anyway?", cancellationToken))
+            {
+                return ExitCode.NotFound;
+            }
+        }
+
+        PutOptions options = new()
+        {
+            Condition = WriteCondition.IfRevision(stored.ModRevision),
+            Lease = stored.Lease == 0 ? null : stored.Lease,
+            IdempotencyKey = $"edit-{Guid.NewGuid():n}",
+        };
+        try
+        {
+            PutResult result = await session.Client.PutAsync(stored.Key, edited, options, cancellationToken);
+            if (result.Applied)
+            {
+                return PutCommand.Report(session, options, result);
+            }
+        }
+        catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.LeaseNotFound)
+        {
+            // The key has ended with its lease, which is a change like any other.
+        }
+
+        session.Note($"edit: not applied. The key changed while you edited it; see kvctl history {TextFormat.ShellWord(_key.GetValue(session))}");
+        return ExitCode.ConditionFailed;
+    }
+
+    /// <summary>Writes the value into a directory that only this user can open, which also protects the editor's swap files.</summary>
+    private static string CreateDraft(StoreEntry stored)
+    {
+        try
+        {
+            string extension = JsonError(stored.Value, JsonDialects[^1]) is null ? ".json" : ".txt";
+            string draft = Path.Combine(Directory.CreateTempSubdirectory("kvctl-edit-").FullName, "value" + extension);
+            File.WriteAllBytes(draft, stored.Value.Span);
+            return draft;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"no file for the editor can be written in {Path.GetTempPath()}. Set TMPDIR to another directory");
+        }
+    }
+
+    /// <summary>Runs the editor through a shell, because the variable may hold options.</summary>
+    /// <returns>Its exit code.</returns>
+    private static async Task<int> RunEditorAsync(Session session, string draft)
+    {
+        string editor = session.Io.Variable("EDITOR") ?? session.Io.Variable("VISUAL") ?? "vi";
+        try
+        {
+            using Process process = Process.Start("/bin/sh", ["-c", $"{editor} \"$1\"", "kvctl", draft]);
+            await process.WaitForExitAsync(CancellationToken.None);
+            return process.ExitCode;
+        }
+        catch (Win32Exception)
+        {
+            throw new UsageException("there is no /bin/sh to run an editor. Use kvctl get and kvctl put --if-revision");
+        }
+    }
+
+    /// <summary>Most editors end a file with a line break. It is dropped unless the value had one, because it would become part of a password or URL.</summary>
+    private static async Task<byte[]> ReadDraftAsync(string draft, ByteSequence before)
+    {
+        byte[] edited = await InputFile.ReadAsync("the value", "the editor's file", draft, Stream.Null, CancellationToken.None);
+        return edited is [.., (byte)'\n'] && before.Span is not [.., (byte)'\n'] ? edited[..^1] : edited;
+    }
+
+    /// <returns>Why the new value is probably a mistake; null if it looks fine.</returns>
+    private static string? FindMistake(ByteSequence before, ByteSequence after)
+    {
+        foreach (JsonDocumentOptions dialect in JsonDialects)
+        {
+            if (JsonError(before, dialect) is null && JsonError(after, dialect) is { } error)
+            {
+                return $"the value was valid JSON, but the new one is invalid at line {error.LineNumber + 1}, column {error.BytePositionInLine + 1}";
+            }
+        }
+
+        return after.IsEmpty ? "the new value is empty" : null;
+    }
+
+    private static JsonException? JsonError(ByteSequence text, JsonDocumentOptions dialect)
+    {
+        try
+        {
+            JsonDocument.Parse(text.ToString().TrimStart('\uFEFF'), dialect).Dispose();
+            return null;
+        }
+        catch (JsonException error)
+        {
+            return error;
+        }
+    }
+}

@@ -1,0 +1,34 @@
+using RaftStore.Client;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Sessions;
+
+/// <summary>Helps a user who gave a prefix to a command that takes one key.</summary>
+internal static class PrefixHint
+{
+    /// <summary>Suggests another command if a name is no key, but keys begin with it. A failed request only costs the hint.</summary>
+    /// <param name="command">The words between <c>kvctl</c> and the prefix, such as <c>list</c>.</param>
+    /// <returns>True if the hint was given.</returns>
+    public static async Task<bool> TryNoteAsync(Session session, string name, string command, CancellationToken cancellationToken)
+    {
+        ListOptions options = new() { PageSize = 1, KeysOnly = true, Consistency = session.Consistency };
+        ListPage page;
+        try
+        {
+            page = await session.Client.ListPageAsync(KeyRange.Prefix(name), options, cursor: null, cancellationToken);
+        }
+        catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
+        {
+            return false;
+        }
+
+        if (page.Entries is not [var first] || first.Key == name)
+        {
+            return false;
+        }
+
+        string word = TextFormat.ShellWord(name);
+        session.Note($"{word} is only a prefix, of keys such as {TerminalEscaper.Line(first.Key.Span)}. Try: kvctl {command} {word}");
+        return true;
+    }
+}
