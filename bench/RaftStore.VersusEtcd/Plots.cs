@@ -1,4 +1,5 @@
 using OxyPlot;
+using OxyPlot.Annotations;
 using OxyPlot.Axes;
 using OxyPlot.Legends;
 using OxyPlot.Series;
@@ -67,7 +68,7 @@ internal static class Plots
             Background = OxyColors.White,
             DefaultFont = Font,
             PlotAreaBorderThickness = new(0),
-            Padding = new(24, 4, 4, 4),
+            PlotMargins = new(200, 0, 0, 0),
         };
         CategoryAxis titles = new() { Position = AxisPosition.Left, TickStyle = TickStyle.None, GapWidth = 0.4 };
         foreach ((string title, double advantage) in rows.OrderBy(row => row.Advantage))
@@ -76,8 +77,14 @@ internal static class Plots
             {
                 Items = { new BarItem(Math.Log2(advantage), titles.Labels.Count) },
                 FillColor = Colors[advantage >= 1 ? 0 : 1],
-                LabelFormatString = Summary.Verdict(advantage),
-                LabelMargin = 4,
+            });
+            model.Annotations.Add(new TextAnnotation
+            {
+                Text = Summary.Verdict(advantage),
+                TextPosition = new DataPoint(Math.Log2(advantage), titles.Labels.Count),
+                Offset = new ScreenVector(advantage >= 1 ? 42 : -42, 0),
+                TextVerticalAlignment = VerticalAlignment.Middle,
+                StrokeThickness = 0,
             });
             titles.Labels.Add(title);
         }

@@ -25,12 +25,22 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
     }
 
     /// <param name="nowTicks">The current time, from which the entry's lifetime is measured.</param>
-    public Task WriteAsync(string entryKey, byte[] entry, CacheEntryExpiration expiration, long nowTicks)
+    public async Task WriteAsync(string entryKey, byte[] entry, CacheEntryExpiration expiration, long nowTicks)
     {
         TimeSpan? ttl = expiration.Ttl(nowTicks);
         TxnBuilder txn = client.Txn().Put(entryKey, entry, ttl);
         string deadlineKey = keys.Deadline(entryKey);
-        return (expiration.IsSliding ? txn.Put(deadlineKey, Sortable(nowTicks + expiration.SlidingTicks), ttl) : txn.Delete(deadlineKey)).CommitAsync();
+        txn = expiration.IsSliding ? txn.Put(deadlineKey, Sortable(nowTicks + expiration.SlidingTicks), ttl) : txn.Delete(deadlineKey);
+        try
+        {
+            await txn.CommitAsync().ConfigureAwait(false);
+        }
+        catch (RaftStoreException e) when (e.Status is 413 or 507)
+        {
+            // HybridCache hides this error, so other instances would go on serving the old value.
+            await DeleteAsync(entryKey, mustNotify: false).ConfigureAwait(false);
+            throw;
+        }
     }
 
     /// <param name="mustNotify">Whether to notify watches even if the entry does not exist. Deleting a missing key triggers no watch, so this method then

@@ -47,17 +47,30 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
             return bytes;
         }
 
-        // A difference proves nothing if the original has changed too, such as by a property that reads the clock.
         string json = _json.Serialize(input, typeof(T));
-        return Matches(_json.Deserialize(typeof(T), json)) || !Matches(input) ? new BinaryData(json) : throw new InvalidOperationException(
-            $"This {typeof(T)} does not read back as it is written. Mark its classes with [GenerateSerializer], and their members with [Id].");
+        string read = _json.Serialize(_json.Deserialize(typeof(T), json), typeof(T));
+        if (read != json && !IsKept(Normalize(json), Normalize(read), Normalize(_json.Serialize(input, typeof(T)))))
+        {
+            throw new InvalidOperationException(
+                $"This {typeof(T)} does not read back as it is written. Mark its classes with [GenerateSerializer], and their members with [Id].");
+        }
 
-        bool Matches(object? candidate) =>
-            _json.Serialize(candidate, typeof(T)) is var again && (again == json || JToken.DeepEquals(Normalize(again), Normalize(json)));
+        return new BinaryData(json);
     }
 
     public T? Deserialize<T>(BinaryData input) => input.ToMemory() is { Span: [BinaryMarker, ..] } bytes
         ? binary.Deserialize<T>(bytes[1..]) : (T?)_json.Deserialize(typeof(T), input.ToString());
+
+    /// <summary>Compares all members but those that change by themselves, such as a property that reads the clock.</summary>
+    /// <param name="again">The original, written a second time.</param>
+    private static bool IsKept(JToken written, JToken? read, JToken? again) => (written, again) switch
+    {
+        _ when JToken.DeepEquals(written, again) => JToken.DeepEquals(written, read),
+        (JObject first, JObject second) => read is JObject && first.Properties().All(member => IsKept(member.Value, read[member.Name], second[member.Name])),
+        (JArray first, JArray second) when first.Count == second.Count =>
+            read is JArray kept && kept.Count == first.Count && first.Zip(kept, second).All(item => IsKept(item.First, item.Second, item.Third)),
+        _ => true,
+    };
 
     /// <summary>Ignores the order of members, which a concurrent dictionary does not keep, and the numbers of objects, which follow that order.</summary>
     private static JToken Normalize(string json)
@@ -104,6 +117,7 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
     private static bool HasId(Type type, PropertyInfo property) => property.IsDefined(typeof(IdAttribute))
         || (type.GetCustomAttribute<GenerateSerializerAttribute>(inherit: false) is { } generated
             && (generated.GenerateFieldIds == GenerateFieldIds.PublicProperties || (type.GetMethod("PrintMembers", OwnMembers) is not null
+                && generated.IncludePrimaryConstructorParameters
                 && type.GetConstructors().Any(constructor => constructor.GetParameters().Any(parameter => parameter.Name == property.Name)))));
 
     private static FieldInfo? BackingFieldOf(PropertyInfo property) => property.DeclaringType!.GetField($"<{property.Name}>k__BackingField", OwnMembers);

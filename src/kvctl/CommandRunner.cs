@@ -52,10 +52,10 @@ internal static class CommandRunner
             IssuerCommand.Create(), TlsCommand.Create()
         },
         {
-            "Local cluster and tests",
-            ClusterCommand.Create(RunAsync), ChaosCommand.Create(), BenchCommand.Create(), CheckCommand.Create()
+            "Tests and tools",
+            ClusterCommand.Create(RunAsync), ChaosCommand.Create(), BenchCommand.Create(), CheckCommand.Create(), ContextCommand.Create(),
+            CompletionCommand.Create(), CommandHelp.CreateOptions()
         },
-        { "kvctl itself", ContextCommand.Create(), CompletionCommand.Create(), CommandHelp.CreateOptions() },
     };
 
     /// <summary>Runs a command line and returns the exit code (see <see cref="ExitCode"/>).</summary>

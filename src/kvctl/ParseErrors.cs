@@ -63,7 +63,7 @@ internal static class ParseErrors
         if (MistypedOption(parsed) is { } option)
         {
             return command.Name == "get" && RangeHints.TryGetValue(option, out string? list) ? $"get reads one key; {list}"
-                : OptionsOf(command).Contains(option) ? $"the option before {option} needs a value"
+                : OptionsOf(command).Contains(option) ? $"the option before {option} needs a value{PrefixBefore(parsed, option)}"
                 : $"unknown option '{option}'" + (Suggest(option, OptionsOf(command), command.Name)
                     ?? (command.Name == "put" ? "; if it is a value, put a lone -- before it" : null));
         }
@@ -168,6 +168,11 @@ internal static class ParseErrors
     private static string PrefixAfter(SymbolResult option) =>
         option is OptionResult { Option.Name: "--prefix", Parent: CommandResult { Tokens: [var key, ..], Command.Name: var command } }
             ? $": use kvctl {command} --prefix {key.Value}" : "";
+
+    /// <summary>The same for <c>del a --prefix --dry-run</c>, where the parser takes the second option for the prefix.</summary>
+    private static string PrefixBefore(ParseResult parsed, string option) =>
+        parsed.CommandResult.Children.Where(child => child.Tokens is [var value] && value.Value == option).Select(PrefixAfter).FirstOrDefault()
+            is { Length: > 0 } hint ? $"{hint} {option}" : "";
 
     /// <summary>Finds a mistyped option such as <c>--prve</c>, which the parser would accept as a value. Arguments after <c>--</c> are not checked.</summary>
     private static string? MistypedOption(ParseResult parsed) => parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash)

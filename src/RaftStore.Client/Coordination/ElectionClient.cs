@@ -16,7 +16,7 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
             bool isLeader = false;
             try
             {
-                await client.PutAsync(name, value, new PutOptions { Lease = held.Lease, Fence = held.Fence }, cancellationToken).ConfigureAwait(false);
+                await PublishAsync(client, held, value, cancellationToken).ConfigureAwait(false);
                 isLeader = !won.Lost.IsCancellationRequested;
             }
             catch (RaftStoreException e) when (e.IsTransient || e.Code == RaftStoreErrorCode.FenceFailed)
@@ -38,15 +38,40 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
         }
     }
 
-    public Task<StoreEntry?> GetLeaderAsync(string name, CancellationToken cancellationToken = default) => client.GetAsync(name, cancellationToken);
+    public async Task<StoreEntry?> GetLeaderAsync(string name, CancellationToken cancellationToken = default) =>
+        AsLeader(await client.GetAsync(name, cancellationToken).ConfigureAwait(false));
 
     public async IAsyncEnumerable<StoreEntry?> ObserveAsync(string name, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         await foreach (StoreView view in client.FollowAsync(KeyRange.Only(name), cancellationToken).ConfigureAwait(false))
         {
-            yield return view.GetValueOrDefault(name);
+            yield return AsLeader(view.GetValueOrDefault(name));
         }
     }
+
+    /// <summary>Writes the winner's value to the key NAME, under the lock's lease.</summary>
+    /// <exception cref="RaftStoreException">The key holds other data, which would end with the lease.</exception>
+    public static async Task PublishAsync(IRaftStoreClient client, ILockHandle held, ByteSequence value, CancellationToken caller)
+    {
+        string name = held.Fence.Lock;
+        try
+        {
+            if (await client.GetAsync(name, caller).ConfigureAwait(false) is { Lease: 0 })
+            {
+                string detail = $"The key '{name}' holds other data, which the election would delete. Choose another name, or delete the key.";
+                throw new RaftStoreException(RaftStoreErrorCode.ConditionFailed, WriteOutcome.NotApplied, detail) { Status = 412, Detail = detail };
+            }
+        }
+        catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Forbidden)
+        {
+            // A candidate needs only the permission to write.
+        }
+
+        await client.PutAsync(name, value, new PutOptions { Lease = held.Lease, Fence = held.Fence }, caller).ConfigureAwait(false);
+    }
+
+    /// <summary>A key without a lease is no leader's.</summary>
+    private static StoreEntry? AsLeader(StoreEntry? entry) => entry is { Lease: not 0 } ? entry : null;
 
     private sealed class Leadership(IRaftStoreClient client, ILockHandle held) : ILeadership, ILeaseBackedHandle
     {

@@ -11,6 +11,7 @@ public interface IElectionClient
     /// <param name="value">The value to publish once elected, such as this process's address.</param>
     /// <param name="options">The TTL and the label; null for the defaults.</param>
     /// <param name="cancellationToken">Cancels the wait, not the leadership.</param>
+    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.ConditionFailed"/> if a key of this name exists without a lease.</exception>
     Task<ILeadership> CampaignAsync(string name, ByteSequence value, LockOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Reads the leader's value.</summary>

@@ -34,8 +34,10 @@ public interface IHistoryClient
     Task<RevertResult> PreviewUndoAsync(long revision, ByteSequence prefix = default, CancellationToken cancellationToken = default);
 
     /// <summary>Takes back what one revision changed, in one new revision. No other key is touched, and keys with a lease are left alone.</summary>
-    /// <param name="revision">The revision of the mistake. The one before it must still be readable.</param>
-    /// <param name="prefix">Only the revision's keys with this prefix are taken back; empty for all of them.</param>
+    /// <param name="revision">The revision of the mistake. The one before it must still be readable. A write that changed nothing makes no revision,
+    /// and reports that of somebody else's write, so check its result first.</param>
+    /// <param name="prefix">Only the revision's keys with this prefix are taken back; empty for all of them. The caller must be able to read
+    /// the whole prefix.</param>
     /// <param name="options">Options without <see cref="RevertOptions.UnchangedSince"/>, because the revision is the condition.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>What was undone. If one of the keys has changed since, <see cref="RevertResult.Applied"/> is false; this does not throw.</returns>

@@ -17,7 +17,8 @@ public sealed class RevertOptions
 /// <summary>What a revert has done, or would do.</summary>
 public sealed class RevertResult
 {
-    /// <summary>False for a preview, and if a key changed after the revision of the condition. In that case, the counts are 0.</summary>
+    /// <summary>False for a preview, and if a key changed after the revision of the condition. In that case, the counts are 0. It is true even if
+    /// every key was left alone; <see cref="Puts"/> and <see cref="Deletes"/> say what has changed.</summary>
     public required bool Applied { get; init; }
 
     /// <summary>For a preview, the revision that it describes. Otherwise the store's revision after the call, which is new if any key changed.</summary>

@@ -25,7 +25,8 @@ public readonly struct ByteSequence(ReadOnlyMemory<byte> bytes) : IEquatable<Byt
     public static implicit operator ByteSequence(string text) => new(Encoding.UTF8.GetBytes(text));
 
     /// <summary>Wraps an array.</summary>
-    public static implicit operator ByteSequence(byte[] bytes) => new(bytes);
+    /// <exception cref="ArgumentNullException">The array is null.</exception>
+    public static implicit operator ByteSequence(byte[] bytes) => new(bytes ?? throw new ArgumentNullException(nameof(bytes)));
 
     /// <summary>Wraps bytes.</summary>
     public static implicit operator ByteSequence(ReadOnlyMemory<byte> bytes) => new(bytes);

@@ -38,7 +38,7 @@ internal sealed class ClientCall(ApiRequest request, TimeSpan deadline, Cancella
     public SessionWrite? SessionWrite { get; set; }
 
     /// <summary>Whether the client generated the idempotency key. No other call uses a key that the client generated.</summary>
-    public bool OwnsKey => IdempotencyKey is not null && request.IdempotencyKey is null;
+    public bool OwnsKey => IdempotencyKey is not null && (request.IdempotencyKey is null || FreshKey.Matches(request.IdempotencyKey));
 
     /// <summary>Whether a retry is unsafe after an attempt with an unknown outcome.</summary>
     public bool MustNotRepeat => request.IsWrite && !request.IsRepeatable && IdempotencyKey is null;

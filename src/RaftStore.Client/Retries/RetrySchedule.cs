@@ -70,9 +70,17 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     }
 
     /// <exception cref="RaftStoreException">There is no time for another attempt.</exception>
-    private TimeSpan TimeLeft(FailedAttempts failures) =>
-        call.Deadline - context.Now is { Ticks: > 0 } left && (!call.MustNotRepeat || IsTimeFor(failures.SlowestRefusal, left))
-            ? left : throw failures.GiveUp(call);
+    private TimeSpan TimeLeft(FailedAttempts failures)
+    {
+        TimeSpan left = call.Deadline - context.Now;
+        if (call.Request.IsWrite && !failures.MayHaveBeenReceived)
+        {
+            // A long write's extra time is for learning its outcome, and not for outlasting refusals.
+            left -= call.Request.Wait;
+        }
+
+        return left > TimeSpan.Zero && (!call.MustNotRepeat || IsTimeFor(failures.SlowestRefusal, left)) ? left : throw failures.GiveUp(call);
+    }
 
     private NodeEndpoint? TakeNext()
     {

@@ -41,18 +41,37 @@ internal static class JsonRoundTrip
             throw new NotSupportedException($"This {typeof(T)} could not be read back. {e.Message}", e);
         }
 
-        // A difference proves nothing if the original has changed too, such as by a property that reads the clock.
-        if (!Matches(read) && Matches(value))
+        byte[] readJson = JsonSerializer.SerializeToUtf8Bytes(read, type);
+        if (!readJson.AsSpan().SequenceEqual(json)
+            && !IsKept(JsonElement.Parse(json), JsonElement.Parse(readJson), JsonSerializer.SerializeToElement(value, type)))
         {
             throw new NotSupportedException(
                 $"This {typeof(T)} would be read back with other values. Give each property a setter, which may be private, or mark it with [JsonIgnore].");
         }
+    }
 
-        bool Matches(T candidate)
+    /// <summary>Compares all members but those that change by themselves, such as a property that reads the clock.</summary>
+    /// <param name="again">The original, written a second time.</param>
+    private static bool IsKept(JsonElement written, JsonElement read, JsonElement again)
+    {
+        if (JsonElement.DeepEquals(written, again))
         {
-            byte[] again = JsonSerializer.SerializeToUtf8Bytes(candidate, type);
-            return again.AsSpan().SequenceEqual(json) || JsonElement.DeepEquals(JsonElement.Parse(again), JsonElement.Parse(json));
+            return JsonElement.DeepEquals(written, read);
         }
+
+        if (written.ValueKind == JsonValueKind.Array && again.ValueKind == JsonValueKind.Array && written.GetArrayLength() == again.GetArrayLength())
+        {
+            return read.ValueKind == JsonValueKind.Array && read.GetArrayLength() == written.GetArrayLength()
+                && written.EnumerateArray().Zip(read.EnumerateArray(), again.EnumerateArray()).All(item => IsKept(item.First, item.Second, item.Third));
+        }
+
+        if (written.ValueKind != JsonValueKind.Object || again.ValueKind != JsonValueKind.Object)
+        {
+            return true;
+        }
+
+        return read.ValueKind == JsonValueKind.Object && written.EnumerateObject().All(member => !again.TryGetProperty(member.Name, out JsonElement second)
+            || (read.TryGetProperty(member.Name, out JsonElement kept) && IsKept(member.Value, kept, second)));
     }
 
     private static void Modify(JsonTypeInfo type)
@@ -60,6 +79,11 @@ internal static class JsonRoundTrip
         if (type is { Kind: JsonTypeInfoKind.Enumerable, Type.IsGenericType: true } && Stacks.Contains(type.Type.GetGenericTypeDefinition()))
         {
             throw new NotSupportedException($"{type.Type} would be read back in reverse order. Use a list.");
+        }
+
+        if (type.Kind is JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary && Array.Find(type.Type.GetProperties(), IsOwnData) is { } lost)
+        {
+            throw new NotSupportedException($"{type.Type} would be read back without {lost.Name}. Put the collection into a member of its own.");
         }
 
         if (type.Kind != JsonTypeInfoKind.Object || Nullable.GetUnderlyingType(type.Type) is not null)
@@ -72,8 +96,8 @@ internal static class JsonRoundTrip
             property.Set = SetterOf(property.AttributeProvider);
         }
 
-        bool isOpaque = type.Properties.All(property => property is { Get: not null, Set: null, AssociatedParameter: null })
-            && type.Type.GetFields(Hidden).Length > 0;
+        bool isOpaque = type.Type == typeof(System.Text.StringBuilder)
+            || (type.Properties.All(property => property is { Get: not null, Set: null, AssociatedParameter: null }) && type.Type.GetFields(Hidden).Length > 0);
         Action<object>? next = type.OnSerializing;
         type.OnSerializing = value =>
         {
@@ -90,6 +114,10 @@ internal static class JsonRoundTrip
             next?.Invoke(value);
         };
     }
+
+    /// <summary>True for an automatic property that an application has added to a collection. JSON keeps only a collection's items.</summary>
+    private static bool IsOwnData(PropertyInfo property) => property.SetMethod is { IsPublic: true } && !property.IsDefined(typeof(JsonIgnoreAttribute))
+        && property.DeclaringType!.GetField($"<{property.Name}>k__BackingField", Hidden) is not null;
 
     /// <returns>Null for a computed property.</returns>
     private static Action<object, object?>? SetterOf(ICustomAttributeProvider? member) => member switch

@@ -48,6 +48,8 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
 
     internal KeyRange Range => Scope == RevertScope.Key ? KeyRange.Only(Prefix) : KeyRange.Prefix(Prefix);
 
+    internal bool IsWholeRevision => Scope == RevertScope.Revision && Prefix.IsEmpty;
+
     private bool IsValid => HasValidKeys && To >= 0 && UnchangedSince >= To && (Scope != RevertScope.Revision || UnchangedSince - To == 1);
 
     /// <summary>A command that takes back one revision's changes of a prefix, unless one of those keys has changed since.</summary>
@@ -98,10 +100,13 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
         return scan;
     }
 
-    /// <remarks>The outcome reveals changes anywhere in the scope, so the caller must be able to read all of it. <see cref="RevertCheck"/> checks the keys of
-    /// a revision, and the permission to write each key.</remarks>
-    bool ICommand<RevertCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
-        (Scope == RevertScope.Revision || permissions.MayRead(Range)) && (permissions.MayWrite(Range) || permissions.Writable.Within(Range).Any());
+    /// <remarks>The outcome reveals changes anywhere in the prefix, so the caller must be able to read all of it. Otherwise it could guess a key letter by
+    /// letter. The undo of a whole revision names no prefix. <see cref="RevertCheck"/> checks the permissions for each key.</remarks>
+    bool ICommand<RevertCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
+    {
+        bool mayWriteSome = permissions.Writable.Within(Range).Any();
+        return IsWholeRevision ? mayWriteSome : permissions.MayRead(Range) && (permissions.MayWrite(Range) || mayWriteSome);
+    }
 
     KvResult ICommand<RevertCommand>.Apply(ApplyContext entry)
     {

@@ -23,7 +23,7 @@ public sealed class RevertPreview
     /// <exception cref="Auth.AccessDeniedException">The reader may not read the command's whole range.</exception>
     public RevertPreview(KvReader reader, RevertCommand command)
     {
-        if (command.Scope != RevertScope.Revision)
+        if (!command.IsWholeRevision)
         {
             reader.View.Demand(command.Range);
         }
@@ -43,6 +43,9 @@ public sealed class RevertPreview
 
     /// <summary>The first key that fails the command's condition, with its last change; null if the condition holds.</summary>
     public (byte[] Key, long Revision)? Conflict { get; private set; }
+
+    /// <summary>For the undo of a whole revision: its only key, or the common prefix of its keys. Otherwise null.</summary>
+    public KeyRange? RevisionKeys { get; private set; }
 
     /// <summary>What the command would cost; see <see cref="KvLimits.MaxRequestCost"/>.</summary>
     public long Cost { get; private set; }
@@ -72,11 +75,25 @@ public sealed class RevertPreview
         return !_scan.IsOver;
     }
 
+    private void Cover(ReadOnlySpan<byte> key)
+    {
+        if (RevisionKeys is not { } covered)
+        {
+            RevisionKeys = KeyRange.Only(key.ToArray());
+        }
+        else if (!covered.Contains(key))
+        {
+            RevisionKeys = KeyRange.Prefix(covered.Start[..key.CommonPrefixLength(covered.Start.Span)]);
+        }
+    }
+
     private bool Add(KeyVersion? target, KeyVersion current)
     {
-        if (_command.Scope == RevertScope.Revision)
+        if (_command.IsWholeRevision)
         {
-            _reader.View.Demand(current.Key);
+            // The audit log gets one range, instead of a line for every few hundred keys.
+            _reader.View.Demand(_reader.View.Permissions.Readable.Contains(current.Key));
+            Cover(current.Key);
         }
 
         Cost += RevertCheck.CostOf(target, current);

@@ -65,8 +65,7 @@ internal sealed class AuthService(
                 return decision.Problem;
             }
 
-            call.Audit?.NoteAbout(string.Join(", ", decision.Change.Removals.Concat(decision.Change.Puts).Select(record => record.Name)));
-            call.Audit?.Grants = new AuditedGrants(rules, decision.Change);
+            call.Audit?.Grants = AuditedGrants.Of(rules, decision.Change);
             if (Check(rules, decision.Change) is { } refused)
             {
                 return refused;

@@ -55,8 +55,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>The lease that the request concerns; 0 for none.</summary>
     public long Lease { get; set; }
 
-    /// <summary>What a change of users, roles or tokens grants and revokes; null for other requests.</summary>
-    public AuditedGrants? Grants { get; set; }
+    /// <summary>What a change of users, roles or tokens grants and revokes. Each record gets its own line.</summary>
+    public IReadOnlyList<AuditedGrants> Grants { get; set; } = [];
 
     /// <summary>The outcome of the request's last write, which stands even if the client never gets the response; null if there is none.</summary>
     public string? WriteOutcome { get; set; }
@@ -136,7 +136,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <param name="outcome">The request's outcome: <c>ok</c>, or the name of the error.</param>
     public void Write(string outcome)
     {
-        bool isLogin = outcome == Ok && _about is not null;
+        bool isLogin = outcome == Ok && (_about is not null || Grants.Count > 0);
         Write(outcome, mayBeFlood: MayBeFlood && !isLogin);
     }
 
@@ -194,9 +194,12 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
             Jwt = Jwt is (string issuer, var subject) ? (Cut(issuer), Cut(subject ?? "")) : null,
             Since = Since,
             Lease = Lease,
-            Grants = Grants,
         };
-        log.Write(line, mayBeFlood);
+        foreach (AuditLine one in Grants.Select(record => line with { About = Cut(record.Name), Grants = record }).DefaultIfEmpty(line))
+        {
+            log.Write(one, mayBeFlood);
+        }
+
         _keys.Clear();
     }
 }

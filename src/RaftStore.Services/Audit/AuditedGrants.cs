@@ -1,34 +1,37 @@
 using System.Buffers;
+using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using RaftStore.Services.Issuers;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>What a change grants and revokes: the roles of accounts, the permissions of roles, and what an issuer is trusted for. Each is kept as JSON,
-/// which makes them comparable.</summary>
+/// <summary>What a change grants and revokes for one record: an account's roles, a role's permissions, or what an issuer is trusted for. Each is kept as
+/// JSON, which makes them comparable.</summary>
 internal sealed class AuditedGrants
 {
-    private readonly SortedSet<string> _granted = new(StringComparer.Ordinal);
-    private readonly SortedSet<string> _revoked = new(StringComparer.Ordinal);
+    private readonly SortedSet<string> _granted;
+    private readonly SortedSet<string> _revoked;
     private readonly bool _changesPassword;
 
-    /// <param name="rules">The rules before the change.</param>
-    /// <param name="change">The change.</param>
-    public AuditedGrants(AuthView rules, AuthChange change)
+    private AuditedGrants(AuthRecord? before, AuthRecord? after)
     {
-        foreach (AuthRecord record in change.Puts)
-        {
-            AuthRecord? old = rules.FindSameAs(record);
-            _changesPassword |= old is AuthAccount account && account.Secret != ((AuthAccount)record).Secret;
-            string[] before = GrantsOf(old);
-            string[] after = GrantsOf(record);
-            _granted.UnionWith(after.Except(before));
-            _revoked.UnionWith(before.Except(after));
-        }
-
-        _revoked.UnionWith(change.Removals.SelectMany(GrantsOf));
+        Name = (before ?? after)!.Name;
+        _granted = new(GrantsOf(after).Except(GrantsOf(before)), StringComparer.Ordinal);
+        _revoked = new(GrantsOf(before).Except(GrantsOf(after)), StringComparer.Ordinal);
+        _changesPassword = before is AuthAccount old && after is AuthAccount account && old.Secret != account.Secret;
     }
+
+    /// <summary>The user, token, role or issuer.</summary>
+    public string Name { get; }
+
+    /// <summary>One for each record that a change affects.</summary>
+    /// <param name="rules">The rules before the change.</param>
+    public static AuditedGrants[] Of(AuthView rules, AuthChange change) =>
+    [
+        .. change.Removals.Select(record => new AuditedGrants(record, after: null)),
+        .. change.Puts.Select(record => new AuditedGrants(rules.FindSameAs(record), record)),
+    ];
 
     /// <summary>The approximate memory size, in bytes.</summary>
     public long Bytes => _granted.Concat(_revoked).Sum(grant => 64L + (sizeof(char) * grant.Length));
@@ -64,13 +67,16 @@ internal sealed class AuditedGrants
 
     private static string Quote(string text) => $"\"{JsonEncodedText.Encode(text)}\"";
 
+    private static string FingerprintOf(string text) =>
+        text.Length == 0 ? "" : "sha256:" + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
+
     private static IEnumerable<string> SettingsOf(AuthIssuer issuer)
     {
-        IEnumerable<string> fixedKeys = issuer.HasFixedKeys ? issuer.Keys.Select(JwkSet.IdOf) : [];
+        IEnumerable<string> fixedKeys = issuer.HasFixedKeys ? issuer.Keys.Select(key => $"{JwkSet.IdOf(key)} {FingerprintOf(key)}") : [];
         (string Name, string Value)[] settings =
         [
-            ("issuer", issuer.Url), ("jwksUrl", issuer.KeysUrl), ("clientId", issuer.ClientId),
-            .. issuer.Audiences.Select(audience => ("audience", audience)), .. fixedKeys.Select(id => ("kid", id)),
+            ("issuer", issuer.Url), ("jwksUrl", issuer.KeysUrl), ("clientId", issuer.ClientId), ("ca", FingerprintOf(issuer.Authorities)),
+            .. issuer.Audiences.Select(audience => ("audience", audience)), .. fixedKeys.Select(key => ("key", key)),
         ];
         return settings.Where(setting => setting.Value.Length > 0).Select(setting => $$"""{"{{setting.Name}}":{{Quote(setting.Value)}}}""");
     }

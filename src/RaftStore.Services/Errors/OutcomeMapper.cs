@@ -86,11 +86,12 @@ internal static class OutcomeMapper
         KvStatus.QuotaReached => new Problem(ProblemType.QuotaReached,
             "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases and locks take the whole quota: delete some, or raise "
             + "--max-memory of the smallest voter, which the quota follows (and the setting quotaBytes, if you set it). If it is read-only, run "
-            + "'kvctl settings set readOnly=0'."),
+            + "'kvctl settings set readOnly=0'. A node's --quota also counts the history, until you compact it."),
         KvStatus.PrefixQuotaReached when result.Quota is { } quota => QuotaExceeded(quota),
         KvStatus.PrefixThrottled when result.Quota is { } quota => new Problem(ProblemType.RateLimited,
             $"The prefix '{quota.Name}' overwrites or deletes data so fast that it would push out the history of other keys. Nothing was written. "
-            + $"Try again in {result.Version} s, or ask an administrator to compact the history or to raise the setting historyPercent.")
+            + $"Try again in {result.Version} s, or ask an administrator to raise the setting historyPercent. To undo a mistake at once, the "
+            + "administrator can delete the prefix's quota, and set it again afterwards.")
         { RetryAfterSeconds = (int)Math.Min(result.Version, QuotaRetrySeconds) },
         KvStatus.TooManyQuotas => new Problem(ProblemType.TooManyQuotas,
             $"A cluster may have {PrefixQuota.MaxCount} quotas. Delete one, or give several tenants one quota on a common prefix."),
@@ -156,10 +157,14 @@ internal static class OutcomeMapper
             "There is no leader: an election is under way, or a majority of the nodes cannot be reached. Try again."),
         RefusalReason.Overloaded => new Problem(ProblemType.Overloaded,
             "Too many requests are waiting, or the leader is transferring leadership. Slow down, and try again later."),
-        RefusalReason.NodeQuota =>
-            new Problem(ProblemType.QuotaReached, "This does not fit into the node's --quota. Delete keys and compact, or raise it.") { IsOfThisNode = true },
+        RefusalReason.NodeQuota => new Problem(ProblemType.QuotaReached,
+            "This does not fit into the node's --quota, which counts the history too. Raise it, or delete keys and compact, which ends undo.")
+        {
+            IsOfThisNode = true,
+        },
         RefusalReason.DiskFull => new Problem(ProblemType.DiskFull,
-            "Too few members have disk space for a put. Delete keys and compact, or free space on the disks that kvctl status shows as full.")
+            "Too few members have disk space for a put. Free space on the disks that kvctl status shows as full. Or delete keys and compact, which "
+            + "ends undo.")
         {
             IsOfThisNode = true,
         },

@@ -50,7 +50,7 @@ internal sealed class HealthService(
         new("disk_space", Degraded, FindFullDisk, "Enlarge the disk, or delete keys and run kvctl compact. Never remove files from the data directory."),
         new("memory", Degraded, FindLowMemory, "Raise its --max-memory, or delete keys. kvctl status --wide shows what uses the memory."),
         new("quota", Degraded, FindFullStore, "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
-            + "If the cluster is read-only, then run kvctl settings set readOnly=0."),
+            + "--quota also counts the history, until you compact it. If the cluster is read-only, then run kvctl settings set readOnly=0."),
         new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
         new("audit_log", Warning, FindAuditFailure, "Check its path, its permissions, and its disk or its reader. The node resumes by itself."),
         new("backups", Warning, FindFailingBackups,

@@ -89,7 +89,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     /// <summary>Says what a revert would do now.</summary>
     public async ValueTask<(RevertResponse? Response, Problem? Problem)> PreviewAsync(ServiceCallContext call, RevertQuery query)
     {
-        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, query);
+        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, query, KeyAccess.Read);
         if (preview?.Conflict is var (key, revision))
         {
             string name = Issuers.UntrustedJson.Quote(Encoding.UTF8.GetString(key));
@@ -111,7 +111,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
                 "With an Idempotency-Key, 'to' must be a revision, because a retry may find another one for a time. Take it from the preview."));
         }
 
-        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, query);
+        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, query, KeyAccess.Write);
 
         // The request may be a retry of a revert that was applied before its target was compacted. Only the state machine knows.
         bool mayBeRetry = problem?.Type == ProblemType.Compacted && call.Guard?.OnceKey is not null;
@@ -168,7 +168,8 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             TimeOf(logged.Attribution.TimeMs), view.IsTimeInDoubt(logged.Revision), logged.CommonPrefix);
     }
 
-    private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(ServiceCallContext call, RevertQuery query)
+    /// <param name="access">What the audit log says about the keys of an undo, which the request does not name.</param>
+    private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(ServiceCallContext call, RevertQuery query, KeyAccess access)
     {
         using ReadOutcome read = await store.ScanAsync(call, default);
         long revision = 0;
@@ -181,6 +182,11 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         RevertPreview preview = new(read.Reader!, query.ToCommand(revision, unchangedSince: null));
         int maxCost = read.View!.Limits.MaxRequestCost;
         await RunAsync(call, () => preview.Step() && preview.Cost <= maxCost);
+        if (preview.RevisionKeys is { } keys)
+        {
+            call.Audit?.Note(keys, access);
+        }
+
         return preview.Cost <= maxCost ? (preview, null) : (null, OutcomeMapper.TooCostly(maxCost) with { IsOfThisNode = true });
     }
 

@@ -45,7 +45,7 @@ internal sealed class HistoryRevert(IHistoryClient history, KeyRange range, Reve
     public Task<RevertResult> ApplyAsync(CancellationToken cancellationToken)
     {
         // kvctl opens no session. With a key, a revert that outlasts the node's request timeout can be retried until its result is known.
-        string once = $"revert-{Guid.NewGuid():n}";
+        string once = FreshKey.Create();
         if (undone is { } revision)
         {
             return history.UndoAsync(revision, range.Start, new RevertOptions { IdempotencyKey = once }, cancellationToken);

@@ -87,7 +87,7 @@ internal sealed class LogCommand
             else if (count == 0)
             {
                 session.Note(bounds is { Since: null, Until: null } ? $"no such key: {TerminalEscaper.Line(name)}" : "no changes");
-                await PrefixHint.TryNoteAsync(session, name, "log", cancellationToken);
+                await PrefixHint.TryNoteAsync(session, name, "log PREFIX", cancellationToken);
             }
 
             return count > 0 ? ExitCode.Ok : ExitCode.NotFound;

@@ -97,6 +97,11 @@ internal sealed class RevertCommand
         catch (BackupException failure)
         {
             string message = failure.Message.Replace("with --revision", "with --to");
+            if (_archive.SourceCluster(session) is null)
+            {
+                message = message.TrimEnd('.') + ". Backups from before a restore or a recovery need --source-cluster; kvctl backup list shows them";
+            }
+
             return ArchiveOptions.Report(session, new BackupException(failure.Error, $"revert: not applied: {message}", failure));
         }
         catch (EtcdException failure)
@@ -186,7 +191,7 @@ internal sealed class RevertCommand
         await DiffCommand.PrintTextAsync(io, changes, withValues: true);
         RevertResult preview = revert.Preview;
         string text = omitted > 0 ? $"and {omitted} more; --dry-run shows all\n" : "";
-        text += preview.Puts + preview.Deletes == 0 ? $"{words.Nothing}\n" : $"{words.Summary}: {Effects(preview)}\n";
+        text += preview.Puts + preview.Deletes + preview.Leased == 0 ? $"{words.Nothing}\n" : $"{words.Summary}: {Effects(preview)}\n";
         if (preview.Leased > 0)
         {
             long unnamed = preview.Leased - preview.LeasedKeys.Count;

@@ -13,7 +13,7 @@ internal static class DelCommand
         var key = new OptionalArgument("KEY", "The key.");
         var prefix = new TextOption("--prefix", "P",
             "Delete every key with this prefix, in one revision. More keys than the setting requestCostMax allows are deleted in batches.");
-        var dryRun = new FlagOption("--dry-run", "List the keys that would be deleted, and change nothing.");
+        var dryRun = new FlagOption("--dry-run", "List the keys that would be deleted, and change nothing. Needs only the permission to read.");
         var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete.") { key, prefix, dryRun };
         command.Aliases.Add("delete");
         command.Aliases.Add("rm");
@@ -30,7 +30,7 @@ internal static class DelCommand
             int code = dryRun.GetValue(session) ? await PreviewAsync(session, range, cancellationToken) : await DeleteAsync(session, range, cancellationToken);
             if (code == ExitCode.NotFound && name is not null)
             {
-                await PrefixHint.TryNoteAsync(session, name, "del --prefix", cancellationToken);
+                await PrefixHint.TryNoteAsync(session, name, "del --prefix PREFIX --dry-run", cancellationToken);
             }
 
             return code;
@@ -79,15 +79,15 @@ internal static class DelCommand
         }
 
         bool hasBatches = false;
-        DeleteResult result = await DeletePrefixAsync(session, range.Start.ToArray(), (deleted, revision) =>
+        DeleteResult result = await DeletePrefixAsync(session, range.Start.ToArray(), async (deleted, revision) =>
         {
             hasBatches = true;
-            session.Note($"deleted {TextFormat.Count(deleted, "key")} so far; to undo this batch: kvctl undo {revision}");
+            session.Note($"deleted {TextFormat.Count(deleted, "key")} so far; {await UndoHint.OfAsync(session, revision, cancellationToken)}");
         }, cancellationToken);
         int code = Report(session, result);
         if (code == ExitCode.Ok && !hasBatches)
         {
-            session.Note($"to undo this: kvctl undo {result.Revision}");
+            session.Note(await UndoHint.OfAsync(session, result.Revision, cancellationToken));
         }
 
         return code;
@@ -114,7 +114,8 @@ internal static class DelCommand
     /// <summary>Deletes a prefix in one request if the server allows it, otherwise page by page in key order. Each page is listed without a cursor, so neither
     /// compaction nor concurrent writes can end the deletion early.</summary>
     /// <param name="onPage">Receives the number of keys deleted so far, and the revision of each page.</param>
-    public static async Task<DeleteResult> DeletePrefixAsync(Session session, byte[] prefix, Action<long, long>? onPage, CancellationToken cancellationToken)
+    public static async Task<DeleteResult> DeletePrefixAsync(
+        Session session, byte[] prefix, Func<long, long, Task>? onPage, CancellationToken cancellationToken)
     {
         KeyRange everything = KeyRange.Prefix(prefix);
         if (await TryDeleteAsync(session.Client, everything, cancellationToken) is { } atOnce)
@@ -132,9 +133,8 @@ internal static class DelCommand
                     cancellationToken: cancellationToken);
                 bool isLast = page.Entries.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
 
-                // Delete all keys of the page except the last, which is left for the next request. To include the last key, the range's exclusive end would
-                // have to be one byte longer than that key, and could exceed the key size limit.
-                KeyRange batch = isLast ? everything : KeyRange.Between(page.Entries[0].Key, page.Entries[^1].Key);
+                // Delete all keys of the page except the last, which is left for the next request.
+                KeyRange batch = isLast ? everything : KeyRange.Between(prefix, Separator(page.Entries[^2].Key, page.Entries[^1].Key));
                 if (await TryDeleteAsync(session.Client, batch, cancellationToken) is not { } result)
                 {
                     // The cluster refused to delete so many keys at once, so halve the page size.
@@ -143,9 +143,9 @@ internal static class DelCommand
                 }
 
                 deleted += result.Deleted;
-                if (result.Deleted > 0)
+                if (result.Deleted > 0 && onPage is not null)
                 {
-                    onPage?.Invoke(deleted, result.Revision);
+                    await onPage(deleted, result.Revision);
                 }
 
                 if (isLast)
@@ -161,6 +161,9 @@ internal static class DelCommand
             throw;
         }
     }
+
+    /// <summary>The shortest bound between two keys, because a whole key may be too long for a URL.</summary>
+    private static ByteSequence Separator(ByteSequence lower, ByteSequence upper) => upper.Memory[..(upper.Span.CommonPrefixLength(lower.Span) + 1)];
 
     /// <summary>Deletes a range. Returns null if the range has more keys than one revision may change.</summary>
     private static async Task<DeleteResult?> TryDeleteAsync(RaftStoreClient client, KeyRange range, CancellationToken cancellationToken)

@@ -32,7 +32,7 @@ internal sealed class EditCommand
         string name = _key.GetValue(session);
         byte[] key = Session.KeyBytes("key", name);
         StoreEntry? stored = await session.Client.GetAsync(key, cancellationToken: cancellationToken);
-        if (stored is null && name.EndsWith('/') && await PrefixHint.TryNoteAsync(session, name, "list", cancellationToken))
+        if (stored is null && name.EndsWith('/') && await PrefixHint.TryNoteAsync(session, name, "list PREFIX", cancellationToken))
         {
             return ExitCode.NotFound;
         }
@@ -61,7 +61,8 @@ internal sealed class EditCommand
                 return ExitCode.Ok;
             }
 
-            int code = await SaveAsync(session, stored, edited, cancellationToken);
+            // A Ctrl-C that the editor has survived was meant for the editor.
+            int code = await SaveAsync(session, stored, edited, cancellationToken.IsCancellationRequested ? CancellationToken.None : cancellationToken);
             keepsDraft = code != ExitCode.Ok;
             return code;
         }
@@ -94,7 +95,7 @@ internal sealed class EditCommand
         {
             Condition = WriteCondition.IfRevision(stored.ModRevision),
             Lease = stored.Lease == 0 ? null : stored.Lease,
-            IdempotencyKey = $"edit-{Guid.NewGuid():n}",
+            IdempotencyKey = FreshKey.Create(),
         };
         try
         {
@@ -136,7 +137,7 @@ internal sealed class EditCommand
         string editor = session.Io.Variable("EDITOR") ?? session.Io.Variable("VISUAL") ?? "vi";
         try
         {
-            using Process process = Process.Start("/bin/sh", ["-c", $"{editor} \"$1\"", "kvctl", draft]);
+            using Process process = Process.Start("/bin/sh", ["-c", $"trap : INT; {editor} \"$1\"", "kvctl", draft]);
             await process.WaitForExitAsync(CancellationToken.None);
             return process.ExitCode;
         }

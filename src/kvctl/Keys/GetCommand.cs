@@ -60,7 +60,7 @@ internal static class GetCommand
         if (result.Entry is not { } item)
         {
             session.Note($"no such key{(options.Revision is { } revision ? $" at revision {revision}" : "")}: {TerminalEscaper.Line(key)}");
-            await PrefixHint.TryNoteAsync(session, key, "list", cancellationToken);
+            await PrefixHint.TryNoteAsync(session, key, "list PREFIX", cancellationToken);
             return ExitCode.NotFound;
         }
 

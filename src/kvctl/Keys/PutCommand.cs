@@ -64,7 +64,7 @@ internal static class PutCommand
             PutResult result = await session.Client.PutAsync(keyBytes, bytes, putOptions, cancellationToken);
             if (result.Applied && bytes.Length == 0 && text != "")
             {
-                session.Note($"warning: the input was empty, so the value is now empty. To undo this: kvctl undo {result.Revision}");
+                session.Note($"warning: the input was empty, so the value is now empty; {await UndoHint.OfAsync(session, result.Revision, cancellationToken)}");
             }
 
             return Report(session, putOptions, result);

@@ -50,7 +50,7 @@ internal static class WatchCommand
 
             // The watch must not wait for the hint, or it would miss the changes made meanwhile.
             using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            Task hinting = name is null ? Task.CompletedTask : PrefixHint.TryNoteAsync(session, name, "watch --prefix", ended.Token);
+            Task hinting = name is null ? Task.CompletedTask : PrefixHint.TryNoteAsync(session, name, "watch --prefix PREFIX", ended.Token);
             try
             {
                 await foreach (WatchUpdate update in updates)

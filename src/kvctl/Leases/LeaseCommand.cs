@@ -60,10 +60,10 @@ internal static class LeaseCommand
         var command = new Command("keepalive", "Renews a lease until you press Ctrl-C, three times per time to live.") { id, once };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            while (true)
+            long lease = ParseId(id.GetValue(session));
+            for (bool isFirst = true; ; isFirst = false)
             {
-                long lease = ParseId(id.GetValue(session));
-                if (await session.Client.Leases.KeepAliveAsync(lease, cancellationToken) is not { } renewed)
+                if (await RenewAsync(session, lease, outlastsOutages: !isFirst, cancellationToken) is not { } renewed)
                 {
                     return NotFound(session, lease);
                 }
@@ -82,6 +82,27 @@ internal static class LeaseCommand
             }
         });
         return command;
+    }
+
+    /// <param name="outlastsOutages">Whether to go on while the cluster is unavailable, which the lease may well survive.</param>
+    /// <returns>Null if the lease has ended.</returns>
+    private static async Task<LeaseStatus?> RenewAsync(Session session, long lease, bool outlastsOutages, CancellationToken cancellationToken)
+    {
+        for (bool isNoted = false; ; isNoted = true)
+        {
+            try
+            {
+                return await session.Client.Leases.KeepAliveAsync(lease, cancellationToken);
+            }
+            catch (RaftStoreException e) when (e.IsTransient && outlastsOutages)
+            {
+                // The client has paused between its attempts, so this is no busy loop.
+                if (!isNoted)
+                {
+                    session.Note($"lease {lease} could not be renewed; trying again. {e.Message}");
+                }
+            }
+        }
     }
 
     private static Command CreateRevoke()

@@ -1,12 +1,23 @@
+using System.ComponentModel;
 using System.Diagnostics;
 
 namespace RaftStore.Kvctl.Locks;
 
-/// <summary>Waits for a child process, and gives it time to clean up before it is killed.</summary>
-internal static class ChildProcess
+/// <summary>Runs a child process as a shell would, and gives it time to clean up before it is killed.</summary>
+internal static partial class ChildProcess
 {
     /// <summary>If a signal kills a process, the exit code is this number plus the signal number.</summary>
     private const int SignalExitCodeBase = 128;
+
+    private const int MaxSignal = 64;
+
+    /// <summary>The errno for a file that does not exist.</summary>
+    private const int NoEntry = 2;
+
+    private const int BrokenPipeSignal = 13;
+
+    /// <summary>SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2. By default they would end only kvctl, and the child would run on without the lock.</summary>
+    private static readonly PosixSignal[] SurvivedSignals = [PosixSignal.SIGHUP, PosixSignal.SIGQUIT, (PosixSignal)10, (PosixSignal)12];
 
     /// <summary>How long to wait after Ctrl-C before sending SIGTERM to the child. The terminal sends Ctrl-C to the child too.</summary>
     private static readonly TimeSpan InterruptGracePeriod = TimeSpan.FromSeconds(20);
@@ -20,12 +31,48 @@ internal static class ChildProcess
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
 
+    /// <summary>Starts a program from the PATH. .NET would look beside kvctl and in the current directory first, where anybody may have put a file.</summary>
+    /// <exception cref="Win32Exception">The program cannot be run.</exception>
+    public static Process Start(ProcessStartInfo start)
+    {
+        string? file = start.FileName;
+        if (!file.Contains('/'))
+        {
+            string[] directories = (Environment.GetEnvironmentVariable("PATH") ?? "/usr/bin:/bin").Split(':');
+            file = directories.Select(directory => Path.Combine(directory, start.FileName)).FirstOrDefault(IsExecutable);
+        }
+
+        // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that does nothing is not inherited.
+        SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
+        start.FileName = Path.GetFullPath(file ?? throw new Win32Exception(NoEntry));
+        return Process.Start(start)!;
+    }
+
     /// <summary>Waits until a process exits. If the process must be terminated, its descendants are terminated too.</summary>
     /// <param name="lossGracePeriod">The time between the loss of the lock and SIGKILL.</param>
     /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM.</param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
     /// <returns>The exit code; null if the process was terminated because the lock was lost.</returns>
     public static async Task<int?> WaitAsync(Process process, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
+    {
+        List<PosixSignalRegistration> survived = [.. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true))];
+        try
+        {
+            return await SuperviseAsync(process, lossGracePeriod, interrupted, lost);
+        }
+        finally
+        {
+            survived.ForEach(registration => registration.Dispose());
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "signal")]
+    private static partial nint SetHandler(int signal, nint handler);
+
+    private static bool IsExecutable(string path) =>
+        File.Exists(path) && !OperatingSystem.IsWindows() && File.GetUnixFileMode(path).HasFlag(UnixFileMode.UserExecute);
+
+    private static async Task<int?> SuperviseAsync(Process process, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
     {
         ProcessTree tree = new(process);
         using PosixSignalRegistration terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => tree.Terminate());
@@ -37,7 +84,8 @@ internal static class ChildProcess
         }
 
         // If the program exited on its own, do not kill its descendants: it may have started a daemon on purpose.
-        if ((!end.IsCancellationRequested && process.ExitCode < SignalExitCodeBase) || await WaitForExitAsync(tree, InterruptGracePeriod, lost))
+        bool hasEndedItself = !end.IsCancellationRequested && process.ExitCode - SignalExitCodeBase is < 1 or > MaxSignal;
+        if (hasEndedItself || await WaitForExitAsync(tree, InterruptGracePeriod, lost))
         {
             return process.ExitCode;
         }

@@ -12,9 +12,6 @@ internal static class LockCommand
     /// <summary>How long the command waits silently before it prints what it is waiting for.</summary>
     private static readonly TimeSpan NoticeDelay = TimeSpan.FromSeconds(2);
 
-    /// <summary>The errno for a file that does not exist.</summary>
-    private const int NoEntry = 2;
-
     /// <summary>The exit code that shells use for a program that cannot be run.</summary>
     private const int NoSuchProgram = 127;
 
@@ -39,6 +36,7 @@ internal static class LockCommand
                 throw new UsageException("COMMAND is empty; name a program after --");
             }
 
+            Array.ForEach(session.Parsed.GetValue(program) ?? [], word => Session.Utf8Bytes("argument of COMMAND", word));
             if (name.GetValue(session) is "list" or "ls" && !session.Parsed.Tokens.Any(token => token.Value == "--"))
             {
                 throw new UsageException($"to list the locks, use kvctl locks. For a lock of that name, use kvctl lock -- {name.GetValue(session)}");
@@ -75,7 +73,7 @@ internal static class LockCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string election = name.GetValue(session);
-            byte[] key = Session.KeyBytes("key", election);
+            Session.KeyBytes("key", election);
             byte[] bytes = Session.Utf8Bytes("value", value.GetValue(session));
             await using ILockHandle? held = await AcquireAsync(session, election, bytes, ttl, wait, cancellationToken);
             if (held is null)
@@ -83,7 +81,7 @@ internal static class LockCommand
                 return ExitCode.NotFound;
             }
 
-            await session.Client.PutAsync(key, bytes, new PutOptions { Lease = held.Lease, Fence = held.Fence }, cancellationToken);
+            await ElectionClient.PublishAsync(session.Client, held, bytes, cancellationToken);
             return await HoldAsync(session, held, $"elected, {held.Fence}\n", cancellationToken);
         });
         return command;
@@ -109,7 +107,7 @@ internal static class LockCommand
         if (await Task.WhenAny(acquiring, Task.Delay(NoticeDelay, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
         {
             session.Note(await HasLeaderAsync(session, cancellationToken)
-                ? $"another client holds '{name}'; waiting (see kvctl locks)" : "the cluster has no leader; waiting for one (see kvctl status)");
+                ? $"waiting for '{name}'; kvctl locks shows who holds it" : "the cluster has no leader; waiting for one (see kvctl status)");
         }
 
         ILockHandle? held = await acquiring;
@@ -145,18 +143,16 @@ internal static class LockCommand
     private static async Task<int> RunAsync(
         Session session, ILockHandle held, TimeSpan ttl, string file, string[] arguments, CancellationToken cancellationToken)
     {
-        // By default a hangup would end only kvctl, and the command would run on without the lock.
-        using var ignoreHangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
         try
         {
-            using Process process = Process.Start(new ProcessStartInfo(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } })!;
+            using Process process = ChildProcess.Start(new(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } });
 
             // The client reports the loss 5 % of the TTL before the lease can expire. The command must be gone by then.
             return await ChildProcess.WaitAsync(process, lossGracePeriod: ttl * 0.04, interrupted: cancellationToken, held.Lost) ?? Lost(session);
         }
         catch (Win32Exception exception)
         {
-            session.Note($"'{file}' cannot be run: {(exception.NativeErrorCode == NoEntry ? "there is no such program" : "permission denied")}");
+            session.Note($"'{file}' cannot be run: {Marshal.GetPInvokeErrorMessage(exception.NativeErrorCode)}");
             return NoSuchProgram;
         }
     }

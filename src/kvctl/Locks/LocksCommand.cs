@@ -26,7 +26,7 @@ internal static class LocksCommand
             }
             else
             {
-                session.Note("no lock is held");
+                session.Note("no lock was found among those that you may read");
             }
 
             if (list.More)

@@ -30,7 +30,7 @@ internal sealed class BatchWriter(Session session, long total)
         TxnBuilder transaction = session.Client.Txn();
         if (mustBeUnchanged)
         {
-            transaction.WithIdempotencyKey($"revert-{Guid.NewGuid():n}");
+            transaction.WithIdempotencyKey(FreshKey.Create());
         }
 
         foreach (ImportChange change in batch)

@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Sessions;
 internal static class PrefixHint
 {
     /// <summary>Suggests another command if a name is no key, but keys begin with it. A failed request only costs the hint.</summary>
-    /// <param name="command">The words between <c>kvctl</c> and the prefix, such as <c>list</c>.</param>
+    /// <param name="command">A command with PREFIX in it. It must change nothing, because a pasted hint may reach another cluster.</param>
     /// <returns>True if the hint was given.</returns>
     public static async Task<bool> TryNoteAsync(Session session, string name, string command, CancellationToken cancellationToken)
     {
@@ -28,7 +28,7 @@ internal static class PrefixHint
         }
 
         string word = TextFormat.ShellWord(name);
-        session.Note($"{word} is only a prefix, of keys such as {TerminalEscaper.Line(first.Key.Span)}. Try: kvctl {command} {word}");
+        session.Note($"{word} is only a prefix, of keys such as {TerminalEscaper.Line(first.Key.Span)}. Try: kvctl {command.Replace("PREFIX", word)}");
         return true;
     }
 }

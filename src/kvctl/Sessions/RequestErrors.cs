@@ -102,8 +102,10 @@ internal static class RequestErrors
         { Code: RaftStoreErrorCode.Compacted } when command == "revert" => " If the nodes take backups, add --from-backup with their --backup-to.",
         { Code: RaftStoreErrorCode.Compacted } when command == "undo" => " An undo needs the revision before it. See kvctl revert --from-backup.",
         { Code: RaftStoreErrorCode.ConditionFailed } when command == "undo" => " To take back the later changes too, use kvctl revert.",
-        { Status: 403 or 413 } when command == "undo" => " With --prefix, you can undo a part of the revision.",
-        { Code: RaftStoreErrorCode.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
+        { Status: 403 or 413 or 507 } when command == "undo" => " With --prefix, you may be able to undo a part of the revision.",
+        { Status: 414 } => " The key is too long for a URL; use kvctl txn.",
+        { Code: RaftStoreErrorCode.WrongCluster, Status: not null } =>
+            " Correct --endpoints or --cluster-id. After a restore, log in with --endpoints, and then repeat kvctl context add.",
         { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
         _ when IsCertificateExpired(failure) => " " + RenewCertificate,
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>

@@ -104,6 +104,7 @@ public sealed class DefaultSerializerTests(Stores stores) : IDisposable
         var failure = await Assert.ThrowsAsync<OrleansException>(() => Storage.WriteStateAsync("state", _grain, state));
 
         Assert.Contains("[GenerateSerializer]", failure.Message);
+        await Assert.ThrowsAsync<OrleansException>(() => RoundTripAsync((new Delivery(DateTime.UtcNow), state.State)));
         Assert.Null(await stores.ForSilos.GetAsync(Key));
     }
 

@@ -206,6 +206,7 @@ public sealed class ChangeApiTests : IAsyncLifetime
         long many = await PutManyAsync(Enumerable.Range(0, 51).Select(number => $"app/own/{number}"));
 
         await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync($"GET /v1/revert?undo={mixed}", user: Ada));
+        await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync($"GET /v1/revert?undo={mixed}&prefix=wrong-guess", user: Ada));
         await ProblemAssert.IsAsync(ProblemType.Forbidden, await SendAsync("POST /v1/revert", $$"""{"undo":{{mixed}}}""", Ada));
         await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, await SendAsync("POST /v1/revert?prefix=none", $$"""{"undo":{{many}}}"""));
         Assert.Equal(1, Parse<RevertResponse>(await DoneAsync("POST /v1/revert?prefix=app/", $$"""{"undo":{{mixed}}}""", Ada)).Deletes);

@@ -35,7 +35,7 @@ public sealed partial class GuideTests
     private static partial Regex Revision();
 
     /// <summary>On a slow machine, <c>kvctl lock</c> also says that it is waiting.</summary>
-    [GeneratedRegex("kvctl: .*; waiting.*\n")]
+    [GeneratedRegex("kvctl: .*waiting for.*\n")]
     private static partial Regex WaitingNote();
 
     private static string WithoutNumbers(string printed) => Revision().Replace(WaitingNote().Replace(printed, ""), "N").TrimEnd('\n');

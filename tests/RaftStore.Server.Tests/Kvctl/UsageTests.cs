@@ -76,6 +76,7 @@ public sealed class UsageTests
     [InlineData("revert p --to --yes", "the option before --yes needs a value")]
     [InlineData("revert --to 5", "PREFIX is missing")]
     [InlineData("undo", "REVISION is missing")]
+    [InlineData("del c/ --prefix --dry-run", "use kvctl del --prefix c/ --dry-run")]
     [InlineData("lock list", "use kvctl locks")]
     [InlineData("lock ls jobs/", "use kvctl locks")]
     [InlineData("get -recurse config/", "use kvctl list config/")]

@@ -102,6 +102,26 @@ public sealed class AuditModelTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task AccessFile_SeveralUsers_HasALineForEach()
+    {
+        await SendAsync("POST /v1/auth/access", """{"access":{"users":[{"name":"u1","roles":["ada"]},{"name":"u2","roles":["root"]}]}}""");
+
+        await AssertLineAsync("""{"about":"u1","granted":["ada"],"outcome":"ok","revision":1}""");
+        await AssertLineAsync("""{"about":"u2","granted":["root"],"outcome":"ok","revision":1}""");
+    }
+
+    [Fact]
+    public async Task Undo_SeveralKeys_HasTheirCommonPrefix()
+    {
+        await SendAsync("POST /v1/txn", """{"encoding":"utf8","success":[{"put":{"key":"ada/1","value":""}},{"put":{"key":"ada/2","value":""}}]}""");
+        await SkipLinesAsync();
+
+        await SendAsync("POST /v1/revert", """{"undo":2}""");
+
+        await AssertLineAsync("""{"about":"undo 2","prefix":"ada/","write":true,"outcome":"ok","since":1,"revision":3}""");
+    }
+
+    [Fact]
     public async Task Role_Changed_HasThePermissionsThatDiffer()
     {
         await SendAsync("PUT /v1/auth/roles/ada", """{"admin":["auth"]}""");

@@ -47,6 +47,9 @@ public sealed partial class RaftStoreSerializerTests
         Assert.Contains("all its state is private", Refusal(new BigInteger(5)));
         Assert.Contains("JsonDerivedType", Refusal<Animal>(new Dog("Rex")));
         Assert.Contains("with other values", Refusal(new Basket().With("tea")));
+        Assert.Contains("with other values", Refusal((new Changing(), new Basket().With("tea"))));
+        Assert.Contains("without Owner", Refusal(new Page()));
+        Assert.Contains("all its state is private", Refusal(new System.Text.StringBuilder("abc")));
         Assert.Contains("could not be read back", Refusal(new Amount(1)));
 
         static string Refusal<T>(T value) => Assert.Throws<NotSupportedException>(() => RaftStoreSerializer.Default.Serialize(value)).Message;
@@ -118,6 +121,11 @@ public sealed partial class RaftStoreSerializerTests
     private sealed class Amount(int euros)
     {
         public int Cents { get; } = euros * 100;
+    }
+
+    private sealed class Page : List<string>
+    {
+        public string? Owner { get; set; }
     }
 
     /// <summary>Stands for a type with a property that reads the clock.</summary>

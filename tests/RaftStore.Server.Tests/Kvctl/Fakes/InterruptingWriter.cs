@@ -3,9 +3,12 @@ namespace RaftStore.Kvctl.Tests.Fakes;
 /// <summary>Records what is written, and cancels as soon as a line of it contains a text.</summary>
 internal sealed class InterruptingWriter(string said, CancellationTokenSource interrupt) : StringWriter
 {
-    public override Task WriteLineAsync(string? value)
+    public override void WriteLine(string? value)
     {
-        WriteLine(value);
-        return value?.Contains(said) == true ? interrupt.CancelAsync() : Task.CompletedTask;
+        base.WriteLine(value);
+        if (value?.Contains(said) == true)
+        {
+            _ = interrupt.CancelAsync();
+        }
     }
 }

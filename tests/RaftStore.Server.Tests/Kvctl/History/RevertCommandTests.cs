@@ -100,6 +100,15 @@ public sealed class RevertCommandTests
         ran.AssertReports(code, said);
     }
 
+    // The node says "unknown" because the idempotency key might have been used before.
+    [Fact]
+    public async Task Revert_EveryAttemptRefused_IsNotApplied()
+    {
+        using ScriptedServer server = Serve(_ => Reply.Problem(507, "quota-reached", "unknown"));
+
+        (await RunAsync(server, "", "--yes")).AssertReports(4, "not applied");
+    }
+
     [Fact]
     public async Task Revert_OutlastsTheNodesTimeout_IsRetriedWithTheSameKey()
     {

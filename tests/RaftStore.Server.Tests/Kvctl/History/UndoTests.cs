@@ -54,12 +54,15 @@ public sealed class UndoTests : IAsyncLifetime
 
         (await RunAsync("undo 2 --yes")).AssertReports(3, "revision 3 has changed the key 'b/1'");
         (await RunAsync("undo 2 --prefix a/", "n\n")).AssertReports(1, "nothing was changed");
-        (await RunAsync("undo 99 --yes")).AssertReports(2, "99");
+        (await RunAsync("undo 99 --yes")).AssertReports(2, "only at revision 4");
         Assert.EndsWith("left alone because of a lease: 1 key\n    leased\n", await OkAsync("undo 4"));
         Assert.Equal(4, await _client.GetRevisionAsync());
 
         await OkAsync("undo 2 --prefix a/ --yes");
         Assert.Equal("b/1\tlater\nleased\tv\n", await OkAsync("list"));
+        (await RunAsync("del --prefix leased")).AssertReports(0, "except for 1 key with a lease");
+        await OkAsync("settings set requestCostMax=2");
+        (await RunAsync("del --prefix b/")).AssertReports(0, "after raising the setting requestCostMax");
     }
 
     [Fact]
@@ -81,11 +84,11 @@ public sealed class UndoTests : IAsyncLifetime
 
         (await RunAsync("get tmp/")).AssertReports(1, "kvctl list tmp/");
         (await RunAsync("edit tmp/")).AssertReports(1, "kvctl list tmp/");
-        (await RunAsync("del tmp")).AssertReports(1, "kvctl del --prefix tmp");
+        (await RunAsync("del tmp")).AssertReports(1, "kvctl del --prefix tmp --dry-run");
         (await RunAsync("history tmp/")).AssertReports(1, "kvctl log tmp/");
         (await Shell.RunUntilAsync([_cluster.Nodes[0].Endpoint], "prefix", "watch", "tmp/")).AssertReports(0, "kvctl watch --prefix tmp/");
         (await RunAsync("get other")).AssertExit(1, "", "kvctl: no such key: other\n");
-        (await RunAsync("put tmp/a -")).AssertReports(0, "the input was empty, so the value is now empty. To undo this: kvctl undo 3");
+        (await RunAsync("put tmp/a -")).AssertReports(0, "the input was empty, so the value is now empty; to undo this: kvctl undo 3");
     }
 
     [Fact]
@@ -160,6 +163,17 @@ public sealed class UndoTests : IAsyncLifetime
         Assert.Matches($"ada .* holds 'job', with lease {held.Lease}", (await RunAsync("lock job --wait 0s")).Error);
         await held.DisposeAsync();
         await (await waiting)!.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Election_NameOfAPermanentKey_IsRefused()
+    {
+        await OkAsync("put billing data");
+
+        (await RunAsync("elect billing me")).AssertReports(3, "holds other data");
+
+        Assert.Null(await _client.Elections.GetLeaderAsync("billing"));
+        Assert.Equal("billing\tdata\n", await OkAsync("list"));
     }
 
     private async Task<string> OkAsync(string line)

@@ -24,6 +24,18 @@ public sealed class LeaseCommandTests
     }
 
     [Fact]
+    public async Task KeepAlive_NodeStops_TriesAgain()
+    {
+        var server = new ScriptedServer(Reply.Json(200, """{"id":"5","ttl":"1s"}"""));
+        Task<Shell.Ran> running = Shell.RunUntilAsync([server.Endpoint], "trying again", "lease", "keepalive", "5");
+        await Eventually.HoldsAsync("it has renewed the lease", () => server.Requests.Count > 1);
+
+        server.Dispose();
+
+        Assert.Contains("trying again", (await running).Error);
+    }
+
+    [Fact]
     public async Task Lease_Gone_ExitsWith1()
     {
         using var server = new ScriptedServer(Reply.Problem(404, "lease-not-found", outcome: "not-applied"));

@@ -11,6 +11,7 @@ public sealed class LockCommandTests
 
     [Theory]
     [InlineData("exit 7", 7)]
+    [InlineData("kill -PIPE $$", 141)]
     [InlineData("test \"$RAFTSTORE_FENCE\" = my%20job=9", 0)]
     public async Task Lock_WithCommand_ReturnsItsExitCodeAndReleasesTheLock(string script, int code)
     {
@@ -26,7 +27,8 @@ public sealed class LockCommandTests
     [Fact]
     public async Task Lock_HeldByAnother_ExitsWith1()
     {
-        using var server = new ScriptedServer(request => request.Method == "GET" ? Reply.Lines() : Reply.Problem(409, "lock-held", outcome: "not-applied"));
+        using var server = new ScriptedServer(request =>
+            request.Method == "GET" ? Reply.Json(200, """{"locks":[]}""") : Reply.Problem(409, "lock-held", outcome: "not-applied"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "lock", "job", "--wait", "0s");
 
@@ -48,14 +50,16 @@ public sealed class LockCommandTests
         Assert.True(waited.Elapsed.TotalSeconds > 4);
     }
 
-    [Fact]
-    public async Task Lock_CommandMissing_ExitsWith127AndReleasesTheLock()
+    [Theory]
+    [InlineData("/no/such/program")]
+    [InlineData("RaftStore.Server.Tests.dll")]
+    public async Task Lock_CommandNotOnThePath_ExitsWith127AndReleasesTheLock(string program)
     {
         using var server = new ScriptedServer(Granted);
 
-        Shell.Ran ran = await RunAsync(server, "lock", "job", "--", "/no/such/program");
+        Shell.Ran ran = await RunAsync(server, "lock", "job", "--", program);
 
-        ran.AssertReports(127, "/no/such/program");
+        ran.AssertReports(127, $"'{program}' cannot be run: No such file");
         Assert.Equal("DELETE", server.Requests[^1].Method);
     }
 
