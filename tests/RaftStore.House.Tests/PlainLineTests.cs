@@ -10,7 +10,7 @@ public sealed class PlainLineTests
     private const int MaxSlack = 10;
 
     [Fact]
-    public void TupleAssignments_InTheProduct_DoNotGrow() => AssertAtMost(265, CSharpSource.CountTupleAssignments);
+    public void TupleAssignments_InTheProduct_DoNotGrow() => AssertAtMost(250, CSharpSource.CountTupleAssignments);
 
     [Fact]
     public void ChainsOfConditionals_InTheProduct_DoNotGrow() => AssertAtMost(130, CSharpSource.CountConditionalChains);

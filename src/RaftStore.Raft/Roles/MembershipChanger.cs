@@ -96,7 +96,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     }
 
     /// <summary>True if the learner responds and has caught up, so that promoting it would not delay commits.</summary>
-    public bool IsCaughtUp(Progress follower) => follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && IsResponsive(follower.Id);
+    public bool IsCaughtUp(Progress follower) => follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && replicator.IsResponsive(follower);
 
     /// <summary>Why a member, if it is a spare, has no place among the voters.</summary>
     public SpareWait WaitOf(Member member) => member.IsSpare ? _spares.FindPlace(member, out _) : SpareWait.None;
@@ -284,8 +284,9 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     private static bool IsTaken(Member member, string name, string peerAddress) => member.Name == name
         || (peerAddress.Length > 0 && member.PeerAddress == peerAddress);
 
-    // True if a majority of the given voters are responsive. Without a responsive majority, a membership change might commit and then leave the cluster stuck.
-    private bool CanCommit(NodeId[] voters) => voters.Count(IsResponsive) >= Majority.Of(voters.Length);
+    // True if a majority of the given voters can store an entry. Without that, a membership change might commit and then leave the cluster stuck.
+    private bool CanCommit(NodeId[] voters) => voters.Count(CanAppend) >= Majority.Of(voters.Length);
 
-    private bool IsResponsive(NodeId voter) => voter == state.Id || (replicator.Find(voter) is { } follower && replicator.IsResponsive(follower));
+    private bool CanAppend(NodeId voter) => voter == state.Id || (replicator.Find(voter) is { IsStalled: false } follower
+        && replicator.IsResponsive(follower) && !state.Evidence.HasDisconnectedSince(voter, follower.LastContactMs));
 }

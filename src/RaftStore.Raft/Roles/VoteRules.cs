@@ -16,7 +16,9 @@ internal static class VoteRules
             || (request.Term == state.Term && (state.HardState.VotedFor.IsNone || state.HardState.VotedFor == request.From));
         bool granted = couldVote && mayGrant && request.LastLog.IsAtLeastAsUpToDateAs(state.Log.Last);
         state.Output.Send(new PreVoteResponse(state.Id, request.From, granted ? request.Term : state.Term, granted));
-        if (granted)
+
+        // A candidate that hears no probe will not hear this response either, so nobody should wait for its election.
+        if (granted && state.RoundTrips.ReportOf(request.From) is not null)
         {
             state.Evidence.PreVoteGranted(request.From);
         }

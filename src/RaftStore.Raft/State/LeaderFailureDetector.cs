@@ -39,6 +39,9 @@ internal sealed class LeaderFailureDetector(CoreState state)
         }
     }
 
+    /// <summary>True if a voter's connections to this node have ended at or after a time.</summary>
+    public bool HasDisconnectedSince(NodeId voter, long timeMs) => _disconnects.Exists(item => item.Voter == voter && item.AtMs >= timeMs);
+
     /// <summary>Records that this term's leader appears to be down; see <see cref="Suspect"/>.</summary>
     public void Accuse(NodeId leader)
     {
@@ -58,7 +61,7 @@ internal sealed class LeaderFailureDetector(CoreState state)
         VoteTally connected = new(state.Configuration);
         foreach (NodeId voter in state.Configuration.AllVoterIds)
         {
-            connected.OnResponse(voter, granted: voter != leader && !_disconnects.Exists(item => item.Voter == voter && item.AtMs >= sinceMs));
+            connected.OnResponse(voter, granted: voter != leader && !HasDisconnectedSince(voter, sinceMs));
         }
 
         return connected.IsWon;

@@ -31,21 +31,21 @@ internal static partial class ChildProcess
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Starts a program from the PATH. .NET would look beside kvctl and in the current directory first, where anybody may have put a file.</summary>
-    /// <exception cref="Win32Exception">The program cannot be run.</exception>
-    public static Process Start(ProcessStartInfo start)
+    /// <summary>Starts a program, and waits for it.</summary>
+    /// <inheritdoc cref="WaitAsync"/>
+    /// <inheritdoc cref="Start" path="/exception"/>
+    public static async Task<int?> RunAsync(ProcessStartInfo start, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
     {
-        string? file = start.FileName;
-        if (!file.Contains('/'))
+        List<PosixSignalRegistration> survived = [.. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true))];
+        try
         {
-            string[] directories = (Environment.GetEnvironmentVariable("PATH") ?? "/usr/bin:/bin").Split(':');
-            file = directories.Select(directory => Path.Combine(directory, start.FileName)).FirstOrDefault(IsExecutable);
+            using Process process = Start(start);
+            return await WaitAsync(process, lossGracePeriod, interrupted, lost);
         }
-
-        // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that does nothing is not inherited.
-        SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
-        start.FileName = Path.GetFullPath(file ?? throw new Win32Exception(NoEntry));
-        return Process.Start(start)!;
+        finally
+        {
+            survived.ForEach(registration => registration.Dispose());
+        }
     }
 
     /// <summary>Waits until a process exits. If the process must be terminated, its descendants are terminated too.</summary>
@@ -54,25 +54,6 @@ internal static partial class ChildProcess
     /// <param name="lost">Cancelled when the lock is lost.</param>
     /// <returns>The exit code; null if the process was terminated because the lock was lost.</returns>
     public static async Task<int?> WaitAsync(Process process, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
-    {
-        List<PosixSignalRegistration> survived = [.. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true))];
-        try
-        {
-            return await SuperviseAsync(process, lossGracePeriod, interrupted, lost);
-        }
-        finally
-        {
-            survived.ForEach(registration => registration.Dispose());
-        }
-    }
-
-    [LibraryImport("libc", EntryPoint = "signal")]
-    private static partial nint SetHandler(int signal, nint handler);
-
-    private static bool IsExecutable(string path) =>
-        File.Exists(path) && !OperatingSystem.IsWindows() && File.GetUnixFileMode(path).HasFlag(UnixFileMode.UserExecute);
-
-    private static async Task<int?> SuperviseAsync(Process process, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
     {
         ProcessTree tree = new(process);
         using PosixSignalRegistration terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => tree.Terminate());
@@ -99,6 +80,29 @@ internal static partial class ChildProcess
 
         return lost.IsCancellationRequested ? null : process.ExitCode;
     }
+
+    /// <summary>Starts a program from the PATH. .NET would look beside kvctl and in the current directory first, where anybody may have put a file.</summary>
+    /// <exception cref="Win32Exception">The program cannot be run.</exception>
+    private static Process Start(ProcessStartInfo start)
+    {
+        string? file = start.FileName;
+        if (!file.Contains('/'))
+        {
+            string[] directories = (Environment.GetEnvironmentVariable("PATH") ?? "/usr/bin:/bin").Split(':');
+            file = directories.Select(directory => Path.Combine(directory, start.FileName)).FirstOrDefault(IsExecutable);
+        }
+
+        // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that does nothing is not inherited.
+        SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
+        start.FileName = Path.GetFullPath(file ?? throw new Win32Exception(NoEntry));
+        return Process.Start(start)!;
+    }
+
+    [LibraryImport("libc", EntryPoint = "signal")]
+    private static partial nint SetHandler(int signal, nint handler);
+
+    private static bool IsExecutable(string path) =>
+        File.Exists(path) && !OperatingSystem.IsWindows() && File.GetUnixFileMode(path).HasFlag(UnixFileMode.UserExecute);
 
     private static async Task<bool> WaitForExitAsync(ProcessTree tree, TimeSpan timeout, CancellationToken end)
     {

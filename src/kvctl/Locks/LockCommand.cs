@@ -145,10 +145,10 @@ internal static class LockCommand
     {
         try
         {
-            using Process process = ChildProcess.Start(new(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } });
+            ProcessStartInfo start = new(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } };
 
             // The client reports the loss 5 % of the TTL before the lease can expire. The command must be gone by then.
-            return await ChildProcess.WaitAsync(process, lossGracePeriod: ttl * 0.04, interrupted: cancellationToken, held.Lost) ?? Lost(session);
+            return await ChildProcess.RunAsync(start, lossGracePeriod: ttl * 0.04, interrupted: cancellationToken, held.Lost) ?? Lost(session);
         }
         catch (Win32Exception exception)
         {

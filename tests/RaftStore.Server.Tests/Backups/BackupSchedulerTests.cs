@@ -80,10 +80,13 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await Eventually.HoldsAsync("the folder is replaced", () => TryBlock(changes));
         await PutAsync(node);
         await StatusAsync(node, "the failure is reported", status => status.LastError?.Contains(Target) == true);
-        long last = await PutAndCompactAsync(node);
-        await ArchivedAsync(node, last);
+        await PutAndCompactAsync(node);
+
+        // The backup that follows the gap may be taken before the last of those puts.
+        await StatusAsync(node, "a backup follows the gap", status => status.ArchivedRevision > before + 1);
         File.Delete(changes);
-        await ArchivedAsync(node, last = await PutAsync(node));
+        long last = await PutAsync(node);
+        await ArchivedAsync(node, last);
 
         Assert.Equal(last - 1, RestoredKeys());
         Assert.Equal(BackupError.NotFound, Assert.Throws<BackupException>(() => Catalog().Plan(new RestorePoint(before + 1))).Error);

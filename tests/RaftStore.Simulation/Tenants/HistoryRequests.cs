@@ -33,7 +33,7 @@ internal static class HistoryRequests
         client.ServeAsync<RevertResponse?>((host, call) => host.History.PreviewAsync(call, new RevertQuery(Encoding.ASCII.GetBytes(prefix), to)));
 
     public static Task<(RevertResponse? Value, Problem? Problem)> RevertAsync(this ServiceClient client, string prefix, Moment to, long? unchangedSince) =>
-        client.ServeAsync<RevertResponse?>((host, call) => host.History.RevertAsync(call, new RevertQuery(Encoding.ASCII.GetBytes(prefix), to), unchangedSince));
+        client.ServeAsync<RevertResponse?>((host, call) => host.History.RevertAsync(call, new(Encoding.ASCII.GetBytes(prefix), to), unchangedSince));
 
     public static Task<(RevertResponse? Value, Problem? Problem)> UndoAsync(this ServiceClient client, string prefix, long revision)
     {

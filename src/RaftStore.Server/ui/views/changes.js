@@ -57,7 +57,8 @@ function Revert({ prefix, to, undo, isReadOnly }) {
     ${previewError && html`<div><button onClick=${() => setRetries(retries + 1)}>Try again</button></div>`}
     ${!preview || preview === refused ? !previewError && html`<div class="card"><${Empty}>Comparing…<//></div>` : html`
       <div class="grid wide-left top-aligned" key=${preview.revision}>
-        <${Preview} prefix=${prefix} ...${preview} revision=${undo ?? preview.revision} isUndo=${undo} busy=${busy} isReadOnly=${isReadOnly} onConfirm=${revert} />
+        <${Preview} prefix=${prefix} ...${preview} revision=${undo ?? preview.revision} isUndo=${undo}
+          busy=${busy} isReadOnly=${isReadOnly} onConfirm=${revert} />
         <${Feed} title="Changes to undo" note="Apart from keys with a lease" empty="No changes" prefix=${prefix} limit=${5}
           filter=${{ since: preview.to, until: undo ?? preview.revision }} />
       </div>`}`;

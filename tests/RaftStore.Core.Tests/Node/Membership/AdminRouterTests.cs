@@ -70,6 +70,21 @@ public sealed class AdminRouterTests
 
     public static TheoryData<string> Kinds => ["add", "remove", "replace", "update"];
 
+    [Fact]
+    public void Removal_RemainingVotersDiskHangs_IsRefused()
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        cluster.Run(500);
+        cluster.Followers[0].IsDiskStalled = true;
+        cluster.Commit(leader, "a", "1");
+        cluster.Run(7000);
+
+        MemberRemoval removal = new(cluster.Followers[1].Id, Force: false);
+
+        Assert.Equal(AdminResult.WouldLoseQuorum, cluster.Await(leader.Replica.ChangeMembershipAsync(removal, cluster.NowMs + TimeoutMs)).Result);
+    }
+
     [Theory]
     [MemberData(nameof(Kinds))]
     public void Change_LeaderDiesAfterDoingIt_IsFoundDone(string kind)

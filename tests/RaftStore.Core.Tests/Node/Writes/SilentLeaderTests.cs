@@ -179,6 +179,22 @@ public sealed class SilentLeaderTests
     }
 
     [Fact]
+    public void Leader_WakesAfterADeafNodesPreVote_IsFollowedAgain()
+    {
+        TestCluster cluster = Start(3);
+        TestNode leader = cluster.Leader;
+        TestNode deaf = cluster.Followers[0];
+        TestNode other = cluster.Followers[1];
+        cluster.Filter = (_, to, _, _) => to != deaf.Id;
+        cluster.Run(2500);
+
+        Pause(cluster, 400, [leader]);
+        cluster.Run(150);
+
+        Assert.Equal(leader.Id, other.Status.Leader);
+    }
+
+    [Fact]
     public void Leader_RespondsOnlyToProbes_IsNotSuspected()
     {
         TestCluster cluster = Start(3);

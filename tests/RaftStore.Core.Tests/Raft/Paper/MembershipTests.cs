@@ -246,6 +246,18 @@ public sealed class MembershipTests
     }
 
     [Fact]
+    public void Removal_RemainingVoterHasJustDisconnected_RefusedUntilItIsBack()
+    {
+        Driver leader = new Driver().Elected();
+        leader.KeepUp(200, 2, 3);
+        leader.Raft.PeerDisconnected(N3);
+
+        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new MemberRemoval(N2, Force: false)).Status);
+        leader.KeepUp(200, 2, 3);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberRemoval(N2, Force: false)).Status);
+    }
+
+    [Fact]
     public void Removal_OneOfTwo_RefusedUnlessForced()
     {
         Driver leader = new Driver(2).Elected();

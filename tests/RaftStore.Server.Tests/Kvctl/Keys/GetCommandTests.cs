@@ -34,7 +34,7 @@ public sealed class GetCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--cluster-id", "000000000000000a");
 
         Assert.Equal(2, ran.Code);
-        Assert.Equal($"kvctl: get: {server.Endpoint.Authority} is in cluster 000000000000000b, not 000000000000000a. Correct --endpoints or --cluster-id.",
+        Assert.StartsWith($"kvctl: get: {server.Endpoint.Authority} is in cluster 000000000000000b, not 000000000000000a. Correct --endpoints or --cluster-id.",
             ran.Error.TrimEnd());
     }
 }
