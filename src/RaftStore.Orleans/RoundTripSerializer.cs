@@ -117,8 +117,12 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
     private static bool HasId(Type type, PropertyInfo property) => property.IsDefined(typeof(IdAttribute))
         || (type.GetCustomAttribute<GenerateSerializerAttribute>(inherit: false) is { } generated
             && (generated.GenerateFieldIds == GenerateFieldIds.PublicProperties || (type.GetMethod("PrintMembers", OwnMembers) is not null
-                && generated.IncludePrimaryConstructorParameters
+                && !ExcludesParameters(type)
                 && type.GetConstructors().Any(constructor => constructor.GetParameters().Any(parameter => parameter.Name == property.Name)))));
+
+    /// <summary>The attribute's property reads false by default, although the generator then includes a record's parameters. Only the source tells.</summary>
+    private static bool ExcludesParameters(Type type) => type.CustomAttributes.SelectMany(attribute => attribute.NamedArguments)
+        .Any(argument => argument is { MemberName: nameof(GenerateSerializerAttribute.IncludePrimaryConstructorParameters), TypedValue.Value: false });
 
     private static FieldInfo? BackingFieldOf(PropertyInfo property) => property.DeclaringType!.GetField($"<{property.Name}>k__BackingField", OwnMembers);
 

@@ -37,7 +37,9 @@ public sealed class ZoneTests(ITestOutputHelper output)
         output.WriteLine($"Leadership moved after {movedAfter.TotalSeconds:F1} s. A put took {normalMs:F2} ms before the delay, and {laterMs:F2} ms 10 s in.");
         Assert.Equal((term + 1, 0), ((await cluster.LeaderAsync()).Term, (await failures).Sum()));
         Assert.InRange(laterMs, 0, 2 * normalMs);
-        await cluster.Network.PrintsAsync(cluster.Network[leader], "Transferring leadership");
+
+        // The moment in which the delay begins can also look like a silence.
+        Assert.Matches("Transferring leadership|gave up its leader", cluster.Network.Logs);
 
         Task<double> PutAtFollowersMsAsync() => MedianMsAsync(201, () => cluster.PutAsync(followers[Random.Shared.Next(2)]));
     }

@@ -73,6 +73,7 @@ public sealed class DefaultSerializerTests(Stores stores) : IDisposable
     {
         Assert.Equal(3, (await RoundTripAsync(new ClampedProduct { Stock = 3 })).Stock);
         Assert.Equal(0, (await RoundTripAsync(new SparseProduct { Stock = 0 }, "sparse")).Stock);
+        Assert.Equal("tea", (await RoundTripAsync(new Label("tea"), "label")).Name);
     }
 
     [Fact]
@@ -223,6 +224,9 @@ public sealed class SparseProduct
     [Id(0)]
     public int Stock { get; set; } = 10;
 }
+
+[GenerateSerializer(IncludePrimaryConstructorParameters = false)]
+public sealed record Label(string Name);
 
 public sealed record Delivery(DateTime SentAt)
 {
