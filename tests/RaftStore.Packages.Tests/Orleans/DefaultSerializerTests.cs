@@ -226,7 +226,11 @@ public sealed class SparseProduct
 }
 
 [GenerateSerializer(IncludePrimaryConstructorParameters = false)]
-public sealed record Label(string Name);
+public sealed record Label(string Name)
+{
+    [Id(0)]
+    public int Copies { get; init; }
+}
 
 public sealed record Delivery(DateTime SentAt)
 {
