@@ -108,7 +108,11 @@ internal sealed class PeerTlsStream : IDisposable
     /// <summary>Sends all bytes, and blocks if necessary.</summary>
     public void SendAll(ReadOnlySpan<byte> source, int timeoutMs)
     {
-        _stream.Write(source);
+        if (!TryEncrypt(source))
+        {
+            throw new SocketException((int)SocketError.ConnectionReset);
+        }
+
         SendHeld(timeoutMs);
     }
 
@@ -125,7 +129,12 @@ internal sealed class PeerTlsStream : IDisposable
                 _encrypted += count;
             }
 
-            _stream.Write(_piece.AsSpan(0, _encrypted));
+            if (!TryEncrypt(_piece.AsSpan(0, _encrypted)))
+            {
+                _encrypted = 0;
+                broke = true;
+                return 0;
+            }
         }
 
         _heldSent += _socket.TrySendPlain(_held.WrittenMemory[_heldSent..], out broke);
@@ -142,6 +151,20 @@ internal sealed class PeerTlsStream : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => _stream.Dispose();
+
+    /// <returns>False if the stream has failed, or if another thread has closed it. That ends the connection, and must not end the event loop.</returns>
+    private bool TryEncrypt(ReadOnlySpan<byte> source)
+    {
+        try
+        {
+            _stream.Write(source);
+            return true;
+        }
+        catch (Exception e) when (e is IOException or InvalidOperationException)
+        {
+            return false;
+        }
+    }
 
     private void SendHeld(int timeoutMs)
     {
