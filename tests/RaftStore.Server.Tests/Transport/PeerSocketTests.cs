@@ -1,6 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Tls;
 using RaftStore.Cluster.Transport;
+using RaftStore.Testing;
 
 namespace RaftStore.Server.Tests.Transport;
 
@@ -74,6 +77,24 @@ public sealed class PeerSocketTests
             receiver.Dispose();
             Eventually.True(sender.IsOverForSender, "the end of the other side is seen");
         }
+    }
+
+    // Defect: the exception reached the event loop, and stopped the node.
+    [Fact]
+    public async Task TrySend_TlsStreamIsClosed_ReportsABrokenConnection()
+    {
+        using RaftStoreTestCertificates ca = new("ca");
+        using TlsFiles files = new(ca.IssueFiles("node", "n1"), "peers", (_, _) => [], NullLogger.Instance);
+        (PeerSocket sender, Socket receiver) = Pair();
+        using PeerSocket accepted = new(receiver, new PeerCounterCollector());
+        Task accepting = Task.Run(() => accepted.Encrypt(files, isServer: true, timeoutMs: 120_000));
+        sender.Encrypt(files, isServer: false, timeoutMs: 120_000);
+        await accepting;
+
+        sender.Dispose();
+
+        Assert.Equal(0, sender.TrySend([new byte[1]], out bool broke));
+        Assert.True(broke);
     }
 
     [Fact]
