@@ -67,6 +67,10 @@ internal static class LocksCommand
         }
     }
 
-    private static string[] RowOf(string name, string state, LockClaimInfo claim) =>
-        [name, state, claim.Owner.Length > 0 ? claim.Owner : "-", $"{claim.Lease}", claim.Account ?? "-", claim.Since is { } time ? Moment.Format(time) : "-"];
+    private static string[] RowOf(string name, string state, LockClaimInfo claim)
+    {
+        string owner = claim.Owner.Length > 0 ? claim.Owner : "-";
+        string since = claim.Since is { } time ? Moment.Format(time) : "-";
+        return [name, state, owner, $"{claim.Lease}", claim.Account ?? "-", since];
+    }
 }
