@@ -120,6 +120,7 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
             $"{range.FirstRevision} to {range.LastRevision} ({ArchiveFile.Format(range.FirstTime)} to {ArchiveFile.Format(range.LastTime)})")));
         string missing = Missing.FirstOrDefault(file => file.After is null && !why.Contains(file.Path)) is { } backup
             ? $". The backup {backup.Path} is missing or unreadable" : "";
-        return new BackupException(BackupError.NotFound, why + missing + (ranges.Length == 0 ? "" : $". Choose one of these revisions: {ranges}"));
+        string more = Manifest?.Repaired.Overlaps(Backups) == true ? ". kvctl backup verify may find more" : "";
+        return new BackupException(BackupError.NotFound, why + missing + (ranges.Length == 0 ? "" : $". Choose one of these revisions: {ranges}") + more);
     }
 }

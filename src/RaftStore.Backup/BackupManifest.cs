@@ -78,7 +78,7 @@ public sealed record BackupManifest(ClusterId Cluster)
     public BackupManifest WithListed(IEnumerable<ArchiveFile> backups) =>
         this with { Backups = Backups.Union(backups.Where(backup => backup.IsVerified && !Repaired.Contains(backup))) };
 
-    /// <summary>Takes back the files that exist behind delete markers, whether they were lost or pruned.</summary>
+    /// <summary>Takes back files that exist after all, such as behind delete markers, whether they were lost or pruned.</summary>
     public BackupManifest WithFound(IReadOnlyCollection<ArchiveFile> files) =>
         (this with { Lost = Lost.Except(files), Repaired = Repaired.Except(files) }).WithListed(files);
 

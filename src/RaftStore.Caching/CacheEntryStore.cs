@@ -25,22 +25,13 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
     }
 
     /// <param name="nowTicks">The current time, from which the entry's lifetime is measured.</param>
-    public async Task WriteAsync(string entryKey, byte[] entry, CacheEntryExpiration expiration, long nowTicks)
+    public Task WriteAsync(string entryKey, byte[] entry, CacheEntryExpiration expiration, long nowTicks)
     {
         TimeSpan? ttl = expiration.Ttl(nowTicks);
         TxnBuilder txn = client.Txn().Put(entryKey, entry, ttl);
         string deadlineKey = keys.Deadline(entryKey);
         txn = expiration.IsSliding ? txn.Put(deadlineKey, Sortable(nowTicks + expiration.SlidingTicks), ttl) : txn.Delete(deadlineKey);
-        try
-        {
-            await txn.CommitAsync().ConfigureAwait(false);
-        }
-        catch (RaftStoreException e) when (e.Status is 413 or 507)
-        {
-            // HybridCache hides this error, so other instances would go on serving the old value.
-            await DeleteAsync(entryKey, mustNotify: false).ConfigureAwait(false);
-            throw;
-        }
+        return txn.CommitAsync();
     }
 
     /// <param name="mustNotify">Whether to notify watches even if the entry does not exist. Deleting a missing key triggers no watch, so this method then
@@ -73,11 +64,22 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
         string deadlineKey = keys.Deadline(entryKey);
         ByteSequence now = Sortable(nowTicks);
         ByteSequence deadline = Sortable(nowTicks + expiration.SlidingTicks);
-        TxnResult result = await client.Txn()
-            .IfRevision(entryKey, stored.ModRevision).IfValue(deadlineKey, now, TxnOperator.Greater).IfValue(deadlineKey, deadline, TxnOperator.Less)
-            .Put(deadlineKey, deadline, expiration.Ttl(nowTicks))
-            .Else().Get(entryKey).Get(deadlineKey)
-            .CommitAsync(cancellationToken).ConfigureAwait(false);
+        TxnResult result;
+        try
+        {
+            result = await client.Txn()
+                .IfRevision(entryKey, stored.ModRevision).IfValue(deadlineKey, now, TxnOperator.Greater).IfValue(deadlineKey, deadline, TxnOperator.Less)
+                .Put(deadlineKey, deadline, expiration.Ttl(nowTicks))
+                .Else().Get(entryKey).Get(deadlineKey)
+                .CommitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (RaftStoreException e) when (e.Status == 507)
+        {
+            // A full or read-only store cannot extend the deadline, but the entry is good until then.
+            StoreEntry? oldDeadline = await client.GetAsync(deadlineKey, cancellationToken).ConfigureAwait(false);
+            return oldDeadline?.Value > now ? stored : null;
+        }
+
         if (result.Succeeded)
         {
             await client.Leases.KeepAliveAsync(stored.Lease, cancellationToken).ConfigureAwait(false);

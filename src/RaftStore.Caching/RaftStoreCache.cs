@@ -128,15 +128,6 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
             return;
         }
 
-        if (value.Length > _maxEntryBytes - CacheEntry.HeaderBytes)
-        {
-            ArgumentException tooLarge = new(
-                $"The value has {value.Length} bytes, but the limit is {_maxEntryBytes - CacheEntry.HeaderBytes}. Cache a smaller value, or raise both " +
-                $"the cluster's valueBytesMax and {nameof(RaftStoreCacheOptions)}.{nameof(RaftStoreCacheOptions.MaxEntryBytes)}.", nameof(value));
-            Telemetry.Failed("set", tooLarge);
-            throw tooLarge;
-        }
-
         long nowTicks = _store.NowTicks;
         CacheEntryExpiration expiration = CacheEntryExpiration.Of(options, nowTicks);
         byte[] entry = CacheEntry.Encode(WriterId, expiration, value);
@@ -144,7 +135,34 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
         // GetOrCreateAsync writes in the background, so its caller's next write may arrive first. Order the writes by the creation time that HybridCache stores
         // in each value.
         long? beganTicks = mayBeHybrid ? HybridCachePayloadHeader.Parse(key, entry.AsMemory(CacheEntry.HeaderBytes))?.CreatedTicks : null;
-        await EnqueueAsync("set", entryKey, () => _store.WriteAsync(entryKey, entry, expiration, nowTicks), beganTicks, token).ConfigureAwait(false);
+        bool isHybridValue = beganTicks is not null;
+        await EnqueueAsync("set", entryKey, StoreAsync, beganTicks, token).ConfigureAwait(false);
+
+        async Task StoreAsync()
+        {
+            try
+            {
+                RequireFits(entry.AsSpan(CacheEntry.HeaderBytes));
+                await _store.WriteAsync(entryKey, entry, expiration, nowTicks).ConfigureAwait(false);
+            }
+            catch (Exception e) when (isHybridValue && e is ArgumentException or RaftStoreException { Status: 413 or 507 })
+            {
+                // HybridCache hides this error, so other instances would go on serving the old value.
+                await _store.DeleteAsync(entryKey, NotifiesEveryRemoval).ConfigureAwait(false);
+                throw;
+            }
+        }
+    }
+
+    private void RequireFits(ReadOnlySpan<byte> value)
+    {
+        int limit = _maxEntryBytes - CacheEntry.HeaderBytes;
+        if (value.Length > limit)
+        {
+            throw new ArgumentException(
+                $"The value has {value.Length} bytes, but the limit is {limit}. Cache a smaller value, or raise both " +
+                $"the cluster's valueBytesMax and {nameof(RaftStoreCacheOptions)}.{nameof(RaftStoreCacheOptions.MaxEntryBytes)}.", nameof(value));
+        }
     }
 
     private async Task EnqueueAsync(string operation, string entryKey, Func<Task> write, long? beganTicks, CancellationToken token)

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Options;
 using Newtonsoft.Json;
 using Newtonsoft.Json.Linq;
@@ -104,8 +105,8 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
     {
         PropertyInfo[] properties = type.GetProperties(OwnMembers);
 
-        // A field without an id may hold the value of any hand-written property without an id. Indexers and computed properties have no value of their own.
-        bool hasOpenProperty = Array.Exists(properties, property => property is { CanWrite: true, GetMethod.IsPublic: true }
+        // A field without an id may hold the value of any hand-written property without an id.
+        bool hasOpenProperty = Array.Exists(properties, property => property is { GetMethod.IsPublic: true }
             && property.GetIndexParameters().Length == 0 && BackingFieldOf(property) is null && !HasId(type, property));
         bool isFramework = type.Namespace?.StartsWith("System.", StringComparison.Ordinal) is true;
         return type.IsDefined(typeof(OmitDefaultMemberValuesAttribute)) || Array.Exists(fields, field => !field.IsDefined(typeof(IdAttribute))
@@ -113,12 +114,30 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
                 ? owner.GetMethod?.IsPublic is true && !HasId(type, owner) : field.IsPublic || (hasOpenProperty && !isFramework)));
     }
 
-    /// <summary>Orleans numbers the parameters of a record by itself, and all public properties on request.</summary>
-    private static bool HasId(Type type, PropertyInfo property) => property.IsDefined(typeof(IdAttribute))
-        || (type.GetCustomAttribute<GenerateSerializerAttribute>(inherit: false) is { } generated
-            && (generated.GenerateFieldIds == GenerateFieldIds.PublicProperties || (type.GetMethod("PrintMembers", OwnMembers) is not null
-                && !ExcludesParameters(type)
-                && type.GetConstructors().Any(constructor => constructor.GetParameters().Any(parameter => parameter.Name == property.Name)))));
+    /// <summary>Orleans numbers the primary parameters of a record by itself. On request it numbers all public properties, unless a member has an id.</summary>
+    private static bool HasId(Type type, PropertyInfo property)
+    {
+        if (property.IsDefined(typeof(IdAttribute)))
+        {
+            return true;
+        }
+
+        if (type.GetCustomAttribute<GenerateSerializerAttribute>(inherit: false) is not { } generated)
+        {
+            return false;
+        }
+
+        bool hasExplicitIds = Array.Exists(type.GetMembers(OwnMembers), member => member.IsDefined(typeof(IdAttribute)));
+        if (generated.GenerateFieldIds == GenerateFieldIds.PublicProperties && !hasExplicitIds)
+        {
+            return true;
+        }
+
+        IEnumerable<ParameterInfo> primaryParameters = type.GetMethods(OwnMembers)
+            .Where(method => method.Name == "Deconstruct" && method.IsDefined(typeof(CompilerGeneratedAttribute)))
+            .SelectMany(method => method.GetParameters());
+        return !ExcludesParameters(type) && primaryParameters.Any(parameter => parameter.Name == property.Name);
+    }
 
     /// <summary>The attribute's property reads false by default, although the generator then includes a record's parameters. Only the source tells.</summary>
     private static bool ExcludesParameters(Type type) => type.CustomAttributes.SelectMany(attribute => attribute.NamedArguments)
@@ -153,7 +172,7 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
         return true;
     }
 
-    /// <returns>Null if Orleans has no serializer for a part of the state.</returns>
+    /// <returns>Null if Orleans has no serializer for a part of the state, or for its base class.</returns>
     private BinaryData? TrySerializeBinary<T>(T? input)
     {
         ArrayBufferWriter<byte> buffer = new();
@@ -163,7 +182,7 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
             binary.Serialize(input, buffer);
             return new BinaryData(buffer.WrittenMemory);
         }
-        catch (Exception e) when (e.GetBaseException() is CodecNotFoundException)
+        catch (Exception e) when (e.GetBaseException() is CodecNotFoundException or KeyNotFoundException)
         {
             return null;
         }

@@ -106,6 +106,7 @@ internal static class CommandRunner
             return ExitCode.Ok;
         }
 
+        bool handlesSignals = parsed.CommandResult.Command.Name == "edit";
         using var output = new StreamWriter(io.Output, new UTF8Encoding(false), leaveOpen: true);
         return await parsed.InvokeAsync(
             new InvocationConfiguration
@@ -113,7 +114,7 @@ internal static class CommandRunner
                 Output = output,
                 Error = io.Error,
                 EnableDefaultExceptionHandler = false,
-                ProcessTerminationTimeout = TerminationTimeout
+                ProcessTerminationTimeout = handlesSignals ? null : TerminationTimeout
             },
             cancellationToken);
     }

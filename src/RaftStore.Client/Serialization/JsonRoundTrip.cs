@@ -13,6 +13,7 @@ namespace RaftStore.Client;
 [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "A field that reflection does not find gets the framework's default behavior.")]
 internal static class JsonRoundTrip
 {
+    private const BindingFlags Visible = BindingFlags.Instance | BindingFlags.Public;
     private const BindingFlags Hidden = BindingFlags.Instance | BindingFlags.NonPublic;
 
     private static readonly Type[] Stacks = [typeof(Stack<>), typeof(ConcurrentStack<>), typeof(ImmutableStack<>), typeof(IImmutableStack<>)];
@@ -81,7 +82,7 @@ internal static class JsonRoundTrip
             throw new NotSupportedException($"{type.Type} would be read back in reverse order. Use a list.");
         }
 
-        if (type.Kind is JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary && Array.Find(type.Type.GetProperties(), IsOwnData) is { } lost)
+        if (type.Kind is JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary && Array.Find(type.Type.GetMembers(Visible), IsOwnData) is { } lost)
         {
             throw new NotSupportedException($"{type.Type} would be read back without {lost.Name}. Put the collection into a member of its own.");
         }
@@ -115,9 +116,14 @@ internal static class JsonRoundTrip
         };
     }
 
-    /// <summary>True for an automatic property that an application has added to a collection. JSON keeps only a collection's items.</summary>
-    private static bool IsOwnData(PropertyInfo property) => property.SetMethod is { IsPublic: true } && !property.IsDefined(typeof(JsonIgnoreAttribute))
-        && property.DeclaringType!.GetField($"<{property.Name}>k__BackingField", Hidden) is not null;
+    /// <summary>True for a field or an automatic property that an application has added to a collection. JSON keeps only a collection's items.</summary>
+    private static bool IsOwnData(System.Reflection.MemberInfo member)
+    {
+        Type owner = member.DeclaringType!;
+        bool isFramework = owner.Namespace?.Split('.')[0] == "System";
+        bool hasValue = member is FieldInfo || owner.GetField($"<{member.Name}>k__BackingField", Hidden) is not null;
+        return hasValue && !isFramework && !member.IsDefined(typeof(JsonIgnoreAttribute));
+    }
 
     /// <returns>Null for a computed property.</returns>
     private static Action<object, object?>? SetterOf(ICustomAttributeProvider? member) => member switch

@@ -8,6 +8,9 @@ namespace RaftStore.Cluster.Settings;
 /// <param name="Port">The port; 0 means any free port.</param>
 internal readonly record struct HostPort(string Host, int Port)
 {
+    /// <summary>The longest name in DNS, with its final dot (RFC 1035).</summary>
+    private const int MaxHostLength = 254;
+
     /// <summary><see cref="Host"/> as an IP address, or null if it is a name.</summary>
     public IPAddress? Address => IPAddress.TryParse(Host, out IPAddress? address) ? address : null;
 
@@ -44,7 +47,7 @@ internal readonly record struct HostPort(string Host, int Port)
             return true;
         }
 
-        if (Uri.CheckHostName(host) is not (UriHostNameType.Dns or UriHostNameType.IPv4))
+        if (host.Length > MaxHostLength || Uri.CheckHostName(host) is not (UriHostNameType.Dns or UriHostNameType.IPv4))
         {
             return false;
         }

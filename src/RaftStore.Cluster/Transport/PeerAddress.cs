@@ -26,8 +26,21 @@ internal readonly record struct PeerAddress(string Host, int Port)
     public IPEndPoint[] Resolve()
     {
         int port = Port;
-        IPAddress[] found = IPAddress.TryParse(Host, out IPAddress? literal) ? [literal] : Dns.GetHostAddresses(Host);
+        IPAddress[] found = IPAddress.TryParse(Host, out IPAddress? literal) ? [literal] : LookUp(Host);
         return found.Length == 0 ? throw new SocketException((int)SocketError.HostNotFound)
             : [.. found.Distinct().OrderBy(address => address.AddressFamily != AddressFamily.InterNetwork).Select(address => new IPEndPoint(address, port))];
+    }
+
+    /// <summary>Treats a malformed name as an unknown one. Addresses are replicated, so any other exception would stop every node.</summary>
+    private static IPAddress[] LookUp(string name)
+    {
+        try
+        {
+            return Dns.GetHostAddresses(name);
+        }
+        catch (ArgumentException)
+        {
+            return [];
+        }
     }
 }

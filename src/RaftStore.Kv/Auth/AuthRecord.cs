@@ -31,9 +31,10 @@ public abstract record AuthRecord(string Name)
     /// <summary>True if the text is a valid name: 1 to <see cref="MaxNameLength"/> characters.</summary>
     public static bool IsName(string text) => text.Length is >= 1 and <= MaxNameLength;
 
-    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. The HTTP API creates only such names.</summary>
-    public static bool IsPlainName(string text) =>
-        text.Length is >= 1 and <= MaxPlainNameLength && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
+    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. The HTTP API creates only such names. A URL cannot name "." or "..",
+    /// so they could never be deleted.</summary>
+    public static bool IsPlainName(string text) => text is not ("." or "..")
+        && text.Length is >= 1 and <= MaxPlainNameLength && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
 
     internal byte[] ToRecord()
     {

@@ -1,6 +1,7 @@
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.History;
 
@@ -11,12 +12,16 @@ public sealed class RevertPreview
     public const int MaxLeasedKeys = 100;
 
     private const int MaxLeasedKeyBytes = 64 << 10;
+    private const int MaxRevisionKeys = 16;
 
     private readonly KvReader _reader;
     private readonly RevertCommand _command;
     private readonly IChangeScan _scan;
     private readonly List<byte[]> _leasedKeys = [];
+    private readonly List<KeyRange> _revisionKeys = [];
     private int _leasedKeyBytes;
+    private long _examinedKeys;
+    private long _historyBytes;
 
     /// <summary>Begins a preview.</summary>
     /// <param name="command">A command whose target is readable, and whose revision to undo exists.</param>
@@ -44,8 +49,20 @@ public sealed class RevertPreview
     /// <summary>The first key that fails the command's condition, with its last change; null if the condition holds.</summary>
     public (byte[] Key, long Revision)? Conflict { get; private set; }
 
-    /// <summary>For the undo of a whole revision: its only key, or the common prefix of its keys. Otherwise null.</summary>
-    public KeyRange? RevisionKeys { get; private set; }
+    /// <summary>For the undo of a whole revision: its keys, or their common prefix if there are many. Otherwise empty.</summary>
+    public IReadOnlyList<KeyRange> RevisionKeys => _revisionKeys;
+
+    /// <summary>True if the revision to undo has left more history than the store may keep. History is dropped gradually, so it is only still readable for
+    /// a moment.</summary>
+    public bool ExceedsHistory
+    {
+        get
+        {
+            KvView view = _reader.View;
+            long debtBytes = view.Table<QuotasView>().Items.Sum(quota => quota.DebtBytes);
+            return _command.IsWholeRevision && Conflict is null && _historyBytes > view.Limits.MaxHistoryBytes + debtBytes;
+        }
+    }
 
     /// <summary>What the command would cost; see <see cref="KvLimits.MaxRequestCost"/>.</summary>
     public long Cost { get; private set; }
@@ -77,13 +94,19 @@ public sealed class RevertPreview
 
     private void Cover(ReadOnlySpan<byte> key)
     {
-        if (RevisionKeys is not { } covered)
+        if (++_examinedKeys <= MaxRevisionKeys)
         {
-            RevisionKeys = KeyRange.Only(key.ToArray());
+            _revisionKeys.Add(KeyRange.Only(key.ToArray()));
         }
-        else if (!covered.Contains(key))
+        else if (!_revisionKeys[0].Contains(key))
         {
-            RevisionKeys = KeyRange.Prefix(covered.Start[..key.CommonPrefixLength(covered.Start.Span)]);
+            foreach (KeyRange known in _revisionKeys)
+            {
+                key = key[..key.CommonPrefixLength(known.Start.Span)];
+            }
+
+            _revisionKeys.Clear();
+            _revisionKeys.Add(KeyRange.Prefix(key.ToArray()));
         }
     }
 
@@ -91,9 +114,10 @@ public sealed class RevertPreview
     {
         if (_command.IsWholeRevision)
         {
-            // The audit log gets one range, instead of a line for every few hundred keys.
-            _reader.View.Demand(_reader.View.Permissions.Readable.Contains(current.Key));
+            _reader.View.DemandOneOfMany(current.Key);
             Cover(current.Key);
+            _historyBytes += target?.StoredBytes + KvLimits.VersionOverheadBytes ?? 0;
+            _historyBytes += current.IsTombstone ? KvLimits.TombstoneBytes : 0;
         }
 
         Cost += RevertCheck.CostOf(target, current);

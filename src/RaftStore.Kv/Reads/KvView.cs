@@ -150,15 +150,27 @@ public sealed class KvView
     /// <summary>How long a lease of this view lives without another renewal, in milliseconds; its whole TTL if it is renewed in memory.</summary>
     public long RemainingMsOf(KvLease lease) => Math.Clamp(Table<LeasesView>().EndOf(lease) - ClusterTimeMs, 0, lease.TtlMs);
 
-    /// <summary>Checks that this view's permissions allow reading all keys of a lease.</summary>
+    /// <summary>Checks that this view's permissions allow reading all keys of a lease. Their observer sees only a key that fails.</summary>
     /// <exception cref="AccessDeniedException">A permission is missing.</exception>
     public void Demand(KvLease lease)
     {
         foreach (byte[] key in lease.Keys)
         {
+            DemandOneOfMany(key);
+        }
+    }
+
+    /// <summary>Checks a key, and tells the permissions' observer only if that fails. A short request must not fill the audit log.</summary>
+    internal void DemandOneOfMany(ReadOnlySpan<byte> key)
+    {
+        if (!Permissions.Readable.Contains(key))
+        {
             Demand(key);
         }
     }
+
+    /// <summary>True if a list must leave out a range, because it may not be read. This is no access, so the permissions' observer is not told.</summary>
+    public bool Hides(KeyRange range) => !Permissions.Readable.Contains(range);
 
     /// <summary>One of the tables, such as the settings, as of <see cref="AppliedIndex"/>.</summary>
     public TView Table<TView>()

@@ -147,7 +147,9 @@ internal static class AdminCodec
     private static Placement? PlacementOf(MemberUpdateRecord update)
         => update is { Zone: null, LeaderPriority: null } ? null : new Placement(update.Zone ?? "", update.LeaderPriority ?? 0);
 
-    private static bool IsValid(LearnerAdditionRecord add) => add.Name.Length is > 0 and <= MaxNameLength && add.Zone.Length <= MaxNameLength
+    // A member that etcd's API adds is named after its address until it joins.
+    private static bool IsValid(LearnerAdditionRecord add) => (add.Name.Length is > 0 and <= MaxNameLength || add.Name == add.PeerAddress)
+        && add.Zone.Length <= MaxNameLength
         && add.PeerAddress.Length is > 0 and <= ConfigurationCodec.MaxTextLength && add.ClientAddress.Length <= ConfigurationCodec.MaxTextLength
         && add.ExpectedVoters <= Configuration.MaxWantedVoters;
 

@@ -126,7 +126,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     public void Tick(bool isAwaited, long elapsedMs)
     {
         bool isChecking = State == ProgressState.Snapshot && IsCheckingSnapshot;
-        _stall.Tick(MatchIndex + AppliedIndex + SnapshotOffsetBytes, isExpectedToMove: isAwaited && !isChecking, elapsedMs);
+
+        // A follower whose disk hangs still applies what the others have committed.
+        long storedAndApplied = Math.Min(AppliedIndex, MatchIndex);
+        _stall.Tick(MatchIndex + storedAndApplied + SnapshotOffsetBytes, isExpectedToMove: isAwaited && !isChecking, elapsedMs);
         _hasReconnectedInStall &= _stall.StalledMs > 0;
     }
 

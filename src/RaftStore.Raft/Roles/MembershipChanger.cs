@@ -229,9 +229,9 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NoVoterLeft, null, remove.Id);
         }
 
-        // A removal requires the Force flag if too few of the remaining voters respond. Force is also required if only one voter would remain, because that
-        // voter's failure would stop the cluster.
-        bool isRisky = voters.Length == 1 || !CanCommit(voters);
+        // A removal requires the Force flag if too few of the remaining voters could store a put. Force is also required if only one voter would remain,
+        // because that voter's failure would stop the cluster.
+        bool isRisky = voters.Length == 1 || voters.Count(CanStorePuts) < Majority.Of(voters.Length);
         return isRisky && !remove.Force ? (MembershipStatus.WouldLoseQuorum, null, remove.Id) : (MembershipStatus.Appended, Current.Enter(voters), remove.Id);
     }
 
@@ -286,6 +286,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 
     // True if a majority of the given voters can store an entry. Without that, a membership change might commit and then leave the cluster stuck.
     private bool CanCommit(NodeId[] voters) => voters.Count(CanAppend) >= Majority.Of(voters.Length);
+
+    private bool CanStorePuts(NodeId voter) => CanAppend(voter) && (replicator.Find(voter)?.Capacity ?? state.Capacity).InLog;
 
     private bool CanAppend(NodeId voter) => voter == state.Id || (replicator.Find(voter) is { IsStalled: false } follower
         && replicator.IsResponsive(follower) && !state.Evidence.HasDisconnectedSince(voter, follower.LastContactMs));

@@ -23,16 +23,9 @@ internal sealed class AccessControl(RequestAuthenticator authenticator, Authoriz
 
         request.Identify(caller, permissions);
         request.Fairness = fairness;
-        if (log is null || request.Policy.IsUnmetered)
+        if (log is null || (request.Policy.IsUnmetered && caller.Claimed is null))
         {
             return problem;
-        }
-
-        // An operator must still be able to ask the node what is wrong.
-        bool isDiagnosis = request.Policy.NodeState <= RequiredNodeState.Bootstrapped && HttpMethods.IsGet(context.Request.Method);
-        if (log.MustRefuse && !isDiagnosis)
-        {
-            problem ??= new Problem(ProblemType.Overloaded, "The audit log cannot be written, and --audit-log-full refuse forbids requests without it.");
         }
 
         request.Audit = new AuditEntry(log, ActionOf(context, request), caller.Name, caller.From?.ToString())
@@ -47,7 +40,9 @@ internal sealed class AccessControl(RequestAuthenticator authenticator, Authoriz
             request.Audit.Write(refusal.Type.Name);
         }
 
-        return problem;
+        // An operator must still be able to ask the node what is wrong.
+        bool isDiagnosis = request.Policy.NodeState <= RequiredNodeState.Bootstrapped && HttpMethods.IsGet(context.Request.Method);
+        return isDiagnosis ? problem : problem ?? request.Audit.Refusal;
     }
 
     /// <summary>The audit entry's action: the method and the path. A key in the path is omitted, because the audit entry has a separate field for

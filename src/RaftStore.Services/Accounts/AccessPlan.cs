@@ -54,10 +54,14 @@ internal static class AccessPlan
         long number = rules.NextAccountNumber;
         foreach (UserInfo user in users)
         {
+            AuthAccount account = rules.FindUser(user.Name) ?? AuthService.NewAccount(rules, user.Name, isToken: false) with { Number = number++ };
+
             // A user without a password accepts more certificates, so one that should have a password is locked until it gets one.
-            string secret = user.HasPassword ? AuthAccount.LockedSecret : "";
-            AuthAccount account = rules.FindUser(user.Name)
-                ?? AuthService.NewAccount(rules, user.Name, isToken: false) with { Number = number++, Secret = secret };
+            if (user.HasPassword && account.Secret.Length == 0)
+            {
+                account = account with { Secret = AuthAccount.LockedSecret, SecretRevision = rules.Revision + 1 };
+            }
+
             yield return account with { Roles = user.Roles };
         }
     }
@@ -93,6 +97,11 @@ internal static class AccessPlan
             return missing;
         }
 
+        if (wanted.Users.FirstOrDefault(user => rules.FindPerson(user.Name) is not null) is { } taken)
+        {
+            return new Problem(ProblemType.AuthConflict, $"'{taken.Name}' is the name of a person who signs on at an issuer. Choose another.");
+        }
+
         foreach (AuthIssuer issuer in wanted.Issuers)
         {
             if (after.Issuers.FirstOrDefault(other => other.Url == issuer.Url && other.Name != issuer.Name) is { } twin)
@@ -102,9 +111,7 @@ internal static class AccessPlan
 
             foreach (IssuerRule rule in issuer.Rules)
             {
-                // A rule outlives its roles, and must not stop every later change of its issuer.
-                bool wasDangling = rules.FindIssuer(issuer.Name)?.Rules.Any(rule.IsSameAs) == true && FindMissingTarget(rules, rule) is not null;
-                if (!wasDangling && FindMissingTarget(after, rule) is { } dangling)
+                if (FindMissingTarget(after, rule) is { } dangling)
                 {
                     return dangling;
                 }
@@ -114,7 +121,8 @@ internal static class AccessPlan
         return null;
     }
 
-    private static Problem? FindMissingTarget(AuthView rules, IssuerRule rule)
+    /// <summary>The error if the user or a role of a rule does not exist; otherwise null.</summary>
+    public static Problem? FindMissingTarget(AuthView rules, IssuerRule rule)
     {
         if (!rule.IsForPeople && rules.FindUser(rule.User) is null)
         {

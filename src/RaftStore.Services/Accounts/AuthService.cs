@@ -263,11 +263,11 @@ internal sealed class AuthService(
 
         foreach (AuthIssuer issuer in after.Issuers)
         {
-            // Otherwise the rule would admit its tokens as the next user of that name.
-            if (issuer.Rules.FirstOrDefault(rule => !rule.IsForPeople && after.FindUser(rule.User) is null) is { } orphan)
+            // Otherwise the rule would admit its tokens as the next user of that name, or grant the next role.
+            if (issuer.Rules.FirstOrDefault(rule => AccessPlan.FindMissingTarget(after, rule) is not null) is { } orphan)
             {
-                return new Problem(ProblemType.AuthConflict,
-                    $"A rule of the issuer {issuer.Name} names the user '{orphan.User}'. First remove it with kvctl issuer unmap.");
+                string target = orphan.IsForPeople ? $"the roles '{string.Join(", ", orphan.Roles)}'" : $"the user '{orphan.User}'";
+                return new Problem(ProblemType.AuthConflict, $"A rule of the issuer {issuer.Name} names {target}. First remove it with kvctl issuer unmap.");
             }
         }
 

@@ -88,6 +88,9 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
     {
         string given = NameClaims.SelectMany(claim => claims.Select(set => set.Text(claim))).First(text => !string.IsNullOrEmpty(text))!;
         string shown = string.Concat(given.EnumerateRunes().Where(letter => !Rune.IsControl(letter)).Take(MaxNameLength));
+
+        // A name such as a/../b could not be deleted, because no URL can have it.
+        shown = shown.Replace('/', '_');
         string name = $"{shown} ({issuer.Name})";
         for (int number = 2; (rules.FindPerson(name) ?? rules.FindUser(name)) is not null; number++)
         {
@@ -97,10 +100,9 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
         return name;
     }
 
-    private static string[] RolesFor(AuthView rules, AuthIssuer issuer, JsonElement[] claims) =>
+    private static string[] RolesFor(AuthIssuer issuer, JsonElement[] claims) =>
     [
-        .. issuer.Rules.Where(rule => rule.Claims.All(pattern => Jwt.Matches(pattern, claims))).SelectMany(rule => rule.Roles)
-            .Where(role => AuthService.FindMissingRole(rules, [role]) is null).Distinct(),
+        .. issuer.Rules.Where(rule => rule.Claims.All(pattern => Jwt.Matches(pattern, claims))).SelectMany(rule => rule.Roles).Distinct(),
     ];
 
     private string NewSecret()
@@ -186,7 +188,7 @@ internal sealed class SignOnService(ReplicaHost host, Authorizer permissions, Au
 
             AuthAccount? old = rules.Accounts.FirstOrDefault(account => account.IsPerson && account.Secret == secret);
             person = old ?? AuthService.NewAccount(rules, NameFor(rules, issuer, claims), isToken: false) with { IsPerson = true, Secret = secret };
-            person = person with { Roles = RolesFor(rules, current, claims) };
+            person = person with { Roles = RolesFor(current, claims) };
             if (person.Roles.Count == 0)
             {
                 // This also ends the logins from the time when the person had a role.

@@ -22,6 +22,9 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
     private const int MaxTextLength = 200;
 
+    /// <summary>The keys of a failed request are cut after this many bytes, because anybody can send one.</summary>
+    private const int MaxFailedKeyBytes = 1024;
+
     /// <summary>A lease with more keys is logged with their common prefix, because a short request must not cause a long line.</summary>
     private const int MaxLeaseKeys = 16;
 
@@ -61,6 +64,10 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>The outcome of the request's last write, which stands even if the client never gets the response; null if there is none.</summary>
     public string? WriteOutcome { get; set; }
 
+    /// <summary>The error with which to refuse an access, because its line could not be written; otherwise null.</summary>
+    public Problem? Refusal => log.MustRefuse
+        ? new Problem(ProblemType.Overloaded, "The audit log cannot be written, and --audit-log-full refuse forbids requests without it.") : null;
+
     /// <summary>The outcome of a request that has ended with this error, or with none.</summary>
     public static string OutcomeOf(Problem? problem) => problem?.Type.Name ?? Ok;
 
@@ -78,21 +85,21 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         }
     }
 
-    /// <summary>Records a lease that the request has ended, and the keys that were deleted with it.</summary>
-    public void NoteEnded(KvLease lease)
+    /// <summary>Records a lease whose keys the request lists, or deletes by ending it.</summary>
+    public void NoteKeysOf(KvLease lease, KeyAccess access)
     {
         Lease = lease.Id;
         if (lease.Keys.Count > MaxLeaseKeys)
         {
             byte[] first = lease.Keys.First();
             int commonBytes = first.AsSpan().CommonPrefixLength(lease.Keys.Last());
-            Note(KeyRange.Prefix(first.AsMemory(0, commonBytes)), KeyAccess.Write);
+            Note(KeyRange.Prefix(first.AsMemory(0, commonBytes)), access);
             return;
         }
 
         foreach (byte[] key in lease.Keys)
         {
-            Note(KeyRange.Only(key), KeyAccess.Write);
+            Note(KeyRange.Only(key), access);
         }
     }
 
@@ -137,7 +144,10 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     public void Write(string outcome)
     {
         bool isLogin = outcome == Ok && (_about is not null || Grants.Count > 0);
-        Write(outcome, mayBeFlood: MayBeFlood && !isLogin);
+
+        // The rate limit does not count a stream's later messages.
+        bool isLaterRefusal = _isWritten && outcome != Ok;
+        Write(outcome, mayBeFlood: isLaterRefusal || (MayBeFlood && !isLogin));
     }
 
     /// <summary>Writes the line at the end of the request, unless the line is already written.</summary>
@@ -159,6 +169,20 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     }
 
     private static string Cut(string text) => text.Length <= MaxTextLength ? text : string.Concat(text.EnumerateRunes().Take(MaxTextLength)) + "…";
+
+    /// <summary>Replaces very long keys with a prefix that covers them.</summary>
+    private static AuditedKeys Cut(AuditedKeys one)
+    {
+        ReadOnlyMemory<byte> start = one.Keys.Start;
+        ReadOnlySpan<byte> end = one.Keys.End.GetValueOrDefault().Span;
+        if (Math.Max(start.Length, end.Length) <= MaxFailedKeyBytes)
+        {
+            return one;
+        }
+
+        int commonBytes = Math.Min(start.Span.CommonPrefixLength(end), MaxFailedKeyBytes);
+        return one with { Keys = KeyRange.Prefix(start[..commonBytes].ToArray()) };
+    }
 
     /// <summary>Records keys that a request accesses or refers to.</summary>
     public void Note(KeyRange keys, KeyAccess access)
@@ -189,7 +213,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     private void Write(string outcome, bool mayBeFlood)
     {
         _isWritten = true;
-        AuditLine line = new(DateTimeOffset.UtcNow, who, from, Cut(action), _about, [.. _keys], outcome, Revision, IsOfToken, Succeeded)
+        AuditedKeys[] keys = outcome == Ok ? [.. _keys] : [.. _keys.Select(Cut)];
+        AuditLine line = new(DateTimeOffset.UtcNow, who, from, Cut(action), _about, keys, outcome, Revision, IsOfToken, Succeeded)
         {
             Jwt = Jwt is (string issuer, var subject) ? (Cut(issuer), Cut(subject ?? "")) : null,
             Since = Since,

@@ -13,10 +13,14 @@ internal sealed class AuditedGrants
     private readonly SortedSet<string> _granted;
     private readonly SortedSet<string> _revoked;
     private readonly bool _changesPassword;
+    private readonly bool _isDeleted;
+    private readonly string _kind;
 
     private AuditedGrants(AuthRecord? before, AuthRecord? after)
     {
         Name = (before ?? after)!.Name;
+        _kind = (before ?? after) switch { AuthRole => "role", AuthIssuer => "issuer", AuthAccount { IsToken: true } => "token", _ => "user" };
+        _isDeleted = after is null;
         _granted = new(GrantsOf(after).Except(GrantsOf(before)), StringComparer.Ordinal);
         _revoked = new(GrantsOf(before).Except(GrantsOf(after)), StringComparer.Ordinal);
         _changesPassword = before is AuthAccount old && after is AuthAccount account && old.Secret != account.Secret;
@@ -36,9 +40,15 @@ internal sealed class AuditedGrants
     /// <summary>The approximate memory size, in bytes.</summary>
     public long Bytes => _granted.Concat(_revoked).Sum(grant => 64L + (sizeof(char) * grant.Length));
 
-    /// <summary>Writes the fields <c>granted</c>, <c>revoked</c> and <c>newPassword</c>, unless they are empty.</summary>
+    /// <summary>Writes the fields <c>kind</c>, <c>deleted</c>, <c>granted</c>, <c>revoked</c> and <c>newPassword</c>, unless they are empty.</summary>
     public void WriteTo(Utf8JsonWriter json)
     {
+        json.WriteString("kind"u8, _kind);
+        if (_isDeleted)
+        {
+            json.WriteBoolean("deleted"u8, true);
+        }
+
         Write(json, "granted", _granted);
         Write(json, "revoked", _revoked);
         if (_changesPassword)

@@ -97,6 +97,12 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             return (null, new Problem(ProblemType.ConditionFailed, detail) { StoreRevision = preview.Revision });
         }
 
+        if (preview is { ExceedsHistory: true })
+        {
+            string detail = $"Revision {preview.To} is being compacted, because the history has no room for the values that the next one replaced.";
+            return (null, new Problem(ProblemType.Compacted, detail) { StoreRevision = preview.Revision });
+        }
+
         return (preview is null ? null : Describe(preview), problem);
     }
 
@@ -136,7 +142,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
                 KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
                     "The revert does not fit, so nothing was changed. Either the history (setting historyPercent) cannot keep the values that it replaces, so "
                     + "that it could not be undone; or the store has no space for the restored values beside their old versions. "
-                    + "Revert longer prefixes, one at a time, or delete the unwanted keys."),
+                    + "Raise historyPercent or the quota. Deleting keys, or reverting in parts, may push the old values out of the history."),
                 _ => outcome.Problem,
             });
     }
@@ -182,7 +188,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         RevertPreview preview = new(read.Reader!, query.ToCommand(revision, unchangedSince: null));
         int maxCost = read.View!.Limits.MaxRequestCost;
         await RunAsync(call, () => preview.Step() && preview.Cost <= maxCost);
-        if (preview.RevisionKeys is { } keys)
+        foreach (KeyRange keys in preview.RevisionKeys)
         {
             call.Audit?.Note(keys, access);
         }

@@ -36,7 +36,7 @@ internal static class HeldLocks
                 return locks;
             }
 
-            if (holder.Name.Length > LockClaim.MaxTextBytes || !reader.View.MayRead(LockClaim.RangeOf(holder.Name.Span)))
+            if (holder.Name.Length > LockClaim.MaxTextBytes || reader.View.Hides(LockClaim.RangeOf(holder.Name.Span)))
             {
                 continue;
             }

@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Auth;
 using RaftStore.Node;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -98,7 +99,7 @@ internal sealed class LeaseService
         ChangeOutcome outcome = await _store.WriteAsync(call, command);
         if (lease is not null && outcome.Problem is null or { Type.LeavesOutcomeUnknown: true })
         {
-            audit.NoteEnded(lease);
+            audit.NoteKeysOf(lease, KeyAccess.Write);
         }
 
         return outcome;

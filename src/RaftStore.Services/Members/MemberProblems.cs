@@ -33,7 +33,7 @@ internal static class MemberProblems
             AdminResult.TooSmall => Conflict(
                 $"{who} has too little memory for the store. Raise its --max-memory, or run kvctl member promote --force."),
             AdminResult.WouldLoseQuorum => Conflict(
-                $"Without {who}, too few voters would respond, or only one of two would be left. ?force=true removes it anyway."),
+                $"Without {who}, too few voters would respond and have disk space, or only one of two would be left. ?force=true removes it anyway."),
             AdminResult.NoVoterLeft => Conflict($"{who} is the only voter, and a cluster needs at least one."),
             AdminResult.TooManyMembers => Conflict(
                 $"A cluster can have at most {ConfigurationCodec.MaxMembers} members, and {Configuration.MaxReadReplicas} read replicas. Remove one first."),

@@ -46,6 +46,11 @@ internal sealed partial class WatchService(
     private async ValueTask<(WatchStream? Stream, Problem? Problem)> OpenAsync(ServiceCallContext call, WatchQuery query, long? after, WatchOwner? owner)
     {
         call.Audit?.Note(query.Keys, KeyAccess.Read);
+        if (call.Audit?.Refusal is { } unlogged)
+        {
+            return (null, unlogged);
+        }
+
         if (after is not null && owner is null && call.Caller.IsAuthenticated)
         {
             await TryCatchUpAsync();

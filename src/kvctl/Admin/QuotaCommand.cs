@@ -67,7 +67,11 @@ internal static class QuotaCommand
     private static Command CreateDelete()
     {
         PrefixArgument prefix = new();
-        Command delete = new("delete", "Deletes the quota of a prefix. Its keys stay.") { prefix.Text, prefix.IsBase64 };
+        Command delete = new("delete", "Deletes the quota of a prefix. Its keys stay, but its recent history then counts towards historyPercent, and "
+            + "may be compacted at once.")
+        {
+            prefix.Text, prefix.IsBase64,
+        };
         delete.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             PrefixQuotaInfo quota = await session.Client.Maintenance.DeleteQuotaAsync(prefix.Read(session), cancellationToken);

@@ -136,6 +136,13 @@ internal sealed class BackupCommand
             Action<int> progress = ArchiveOptions.Progress(session, files, cancellationToken);
             ArchiveFile[] bad = [.. files.Where(file => !IsIntact(session, archive, file, progress))];
             BackupCatalog intact = catalog.Without([.. bad, .. skipped]);
+
+            // The cluster may have given up files while the target was unreachable. What has just been read is not lost.
+            if (intact.Manifest is { } manifest)
+            {
+                intact = intact with { Manifest = manifest.WithFound([.. manifest.Lost.Union(manifest.Repaired).Intersect(files).Except(bad)]) };
+            }
+
             if (session.IsJson)
             {
                 session.Print(ToJson(intact, unreadable: bad.Concat(skipped).Select(file => file.Name)));

@@ -107,8 +107,13 @@ internal static class CheckCommand
             return ExitCode.Unavailable;
         }
 
-        // If faults were requested but none was injected, the run proves nothing.
-        return !summary.IsSuccess ? ExitCode.CheckFailed : summary.LacksFaults ? ExitCode.Unavailable : ExitCode.Ok;
+        if (!summary.IsSuccess)
+        {
+            return ExitCode.CheckFailed;
+        }
+
+        // A run passes only if its faults went as planned.
+        return summary.LacksFaults || summary.HasFailedFaults ? ExitCode.Unavailable : ExitCode.Ok;
     }
 
     /// <summary>Collects all members, including learners. A member without a known client address is reported as skipped.</summary>

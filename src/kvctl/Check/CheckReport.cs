@@ -96,9 +96,13 @@ internal static class CheckReport
             Troubles: Problems(summary), summary.Options.ReportPath),
         CheckJson.Default.CheckOutput);
 
-    /// <summary>The verdict, and a note if faults were requested but none was injected.</summary>
-    private static string Headline(CheckSummary summary) => VerdictText(summary)
-        + (summary.LacksFaults ? "; but none of the requested faults happened" : string.Empty);
+    /// <summary>The verdict, and a note if the faults did not go as planned.</summary>
+    private static string Headline(CheckSummary summary) => VerdictText(summary) + summary switch
+    {
+        { LacksFaults: true } => "; but none of the requested faults happened",
+        { HasFailedFaults: true } => "; but some faults could not be started or ended. Has a node died by itself?",
+        _ => string.Empty,
+    };
 
     private static string VerdictText(CheckSummary summary) => summary.Verdict switch
     {

@@ -104,6 +104,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             DurationUs = durationUs,
             History = history,
             Faults = faults.Spans,
+            HasFailedFaults = faults.Problems.Any(),
             Leaders = [.. _leaders.All.Where(leadership => leadership.FromUs < durationUs)],
             Result = result,
             States = states.Without(members.Skipped),

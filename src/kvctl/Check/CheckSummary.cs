@@ -25,6 +25,9 @@ internal sealed record CheckSummary
 
     public required IReadOnlyList<FaultInterval> Faults { get; init; }
 
+    /// <summary>Whether a fault could not be injected or healed, for example because a node had died by itself.</summary>
+    public bool HasFailedFaults { get; init; }
+
     /// <summary>The leaders during the run; empty if no response named a leader.</summary>
     public IReadOnlyList<LeaderTerm> Leaders { get; init; } = [];
 

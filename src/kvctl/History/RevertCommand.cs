@@ -17,7 +17,7 @@ internal sealed class RevertCommand
 
     private readonly TextArgument _prefix = new("PREFIX", "Revert the keys that begin with this; \"\" is every key.");
     private readonly MomentOption _to = new("--to", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to return to.") { Required = true };
-    private readonly FlagOption _dryRun = new("--dry-run", "Show the whole diff, and change nothing.");
+    private readonly FlagOption _dryRun = new("--dry-run", "Show the whole diff, and change nothing. Quotas are not checked.");
     private readonly FlagOption _exact = new("--exact", "Revert only the key of this name, and no longer ones.");
     private readonly YesOption _yes = new();
 
@@ -82,7 +82,13 @@ internal sealed class RevertCommand
             if (backup is not null)
             {
                 await backup.PrepareAsync(_archive, target!, to, namesAllLeased: _dryRun.GetValue(session), cancellationToken);
-                return await ConfirmRevertAsync(session, backup, cancellationToken);
+                int code = await ConfirmRevertAsync(session, backup, cancellationToken);
+                if (backup.HasBegun)
+                {
+                    await UndoHint.WarnIfCompactedAsync(session, range, backup.Preview.Revision, cancellationToken);
+                }
+
+                return code;
             }
 
             Moment revision = Moment.FromRevision(await MomentOption.ResolveAsync(session, to, cancellationToken));
@@ -219,9 +225,9 @@ internal sealed class RevertCommand
             return ExitCode.ConditionFailed;
         }
 
-        string inverse = words.Inverse ?? $"undo {result.Revision}";
+        string inverse = UndoHint.CommandOf(session, words.Inverse ?? $"undo {result.Revision}");
         session.Print(RevertOutput.Of(result), HistoryJson.Default.RevertOutput,
-            $"restored {result.Puts}, deleted {result.Deletes}, revision {result.Revision}\nto undo this: kvctl {inverse}\n");
+            $"restored {result.Puts}, deleted {result.Deletes}, revision {result.Revision}\nto undo this: {inverse}\n");
         return ExitCode.Ok;
     }
 

@@ -78,16 +78,22 @@ internal static class DelCommand
             return Report(session, await session.Client.DeleteAsync(range.Start, cancellationToken: cancellationToken));
         }
 
-        bool hasBatches = false;
-        DeleteResult result = await DeletePrefixAsync(session, range.Start.ToArray(), async (deleted, revision) =>
+        List<long> revisions = [];
+        DeleteResult result = await DeletePrefixAsync(session, range.Start.ToArray(), (deleted, revision) =>
         {
-            hasBatches = true;
-            session.Note($"deleted {TextFormat.Count(deleted, "key")} so far; {await UndoHint.OfAsync(session, revision, cancellationToken)}");
+            revisions.Add(revision);
+            session.Note($"deleted {TextFormat.Count(deleted, "key")} so far, up to revision {revision}");
         }, cancellationToken);
         int code = Report(session, result);
-        if (code == ExitCode.Ok && !hasBatches)
+        if (code != ExitCode.Ok)
         {
-            session.Note(await UndoHint.OfAsync(session, result.Revision, cancellationToken));
+            return code;
+        }
+
+        // The hints come last, because a later batch may push an earlier one out of the history.
+        foreach (long revision in revisions.DefaultIfEmpty(result.Revision))
+        {
+            session.Note(await UndoHint.OfAsync(session, revision, cancellationToken));
         }
 
         return code;
@@ -115,7 +121,7 @@ internal static class DelCommand
     /// compaction nor concurrent writes can end the deletion early.</summary>
     /// <param name="onPage">Receives the number of keys deleted so far, and the revision of each page.</param>
     public static async Task<DeleteResult> DeletePrefixAsync(
-        Session session, byte[] prefix, Func<long, long, Task>? onPage, CancellationToken cancellationToken)
+        Session session, byte[] prefix, Action<long, long>? onPage, CancellationToken cancellationToken)
     {
         KeyRange everything = KeyRange.Prefix(prefix);
         if (await TryDeleteAsync(session.Client, everything, cancellationToken) is { } atOnce)
@@ -143,9 +149,9 @@ internal static class DelCommand
                 }
 
                 deleted += result.Deleted;
-                if (result.Deleted > 0 && onPage is not null)
+                if (result.Deleted > 0)
                 {
-                    await onPage(deleted, result.Revision);
+                    onPage?.Invoke(deleted, result.Revision);
                 }
 
                 if (isLast)

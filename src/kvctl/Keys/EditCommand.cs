@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -14,6 +15,7 @@ internal sealed class EditCommand
 
     private readonly TextArgument _key = new("KEY", "The key. It is created if it does not exist.");
     private readonly YesOption _yes = new();
+    private volatile bool _isEditorOpen;
 
     public static Command Create()
     {
@@ -27,7 +29,33 @@ internal sealed class EditCommand
         return command;
     }
 
+    /// <summary>Handles the signals itself, because a Ctrl-C in the editor is meant for the editor.</summary>
     private async Task<int> RunAsync(Session session, CancellationToken cancellationToken)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var interrupted = PosixSignalRegistration.Create(PosixSignal.SIGINT, Handle);
+        using var terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Handle);
+        try
+        {
+            return await EditAsync(session, stop.Token);
+        }
+        catch (OperationCanceledException e)
+        {
+            session.Note(e.MayHaveBeenApplied() ? "interrupted; the value may have been saved" : "interrupted; nothing was changed");
+            return e.MayHaveBeenApplied() ? ExitCode.Unknown : ExitCode.Unavailable;
+        }
+
+        void Handle(PosixSignalContext sent)
+        {
+            sent.Cancel = true;
+            if (sent.Signal == PosixSignal.SIGTERM || !_isEditorOpen)
+            {
+                stop.Cancel();
+            }
+        }
+    }
+
+    private async Task<int> EditAsync(Session session, CancellationToken cancellationToken)
     {
         string name = _key.GetValue(session);
         byte[] key = Session.KeyBytes("key", name);
@@ -47,7 +75,9 @@ internal sealed class EditCommand
         bool keepsDraft = true;
         try
         {
+            _isEditorOpen = true;
             int editorCode = await RunEditorAsync(session, draft);
+            _isEditorOpen = false;
             byte[] edited = await ReadDraftAsync(draft, stored.Value);
             keepsDraft = !stored.Value.Span.SequenceEqual(edited);
             if (editorCode != 0)
@@ -61,8 +91,8 @@ internal sealed class EditCommand
                 return ExitCode.Ok;
             }
 
-            // A Ctrl-C that the editor has survived was meant for the editor.
-            int code = await SaveAsync(session, stored, edited, cancellationToken.IsCancellationRequested ? CancellationToken.None : cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
+            int code = await SaveAsync(session, stored, edited, cancellationToken);
             keepsDraft = code != ExitCode.Ok;
             return code;
         }

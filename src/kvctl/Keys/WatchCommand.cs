@@ -32,16 +32,17 @@ internal static class WatchCommand
                     var time => await MomentOption.ResolveAsync(session, time, cancellationToken) + 1,
                 },
             };
-            IAsyncEnumerable<WatchUpdate> updates = (name, common) switch
+            KeyRange range = (name, common) switch
             {
-                ({ }, null) => session.Client.WatchAsync(Session.KeyBytes("key", name), wanted, cancellationToken),
-                (null, { }) => session.Client.WatchAsync(KeyRange.Prefix(session.PrefixBytes(common)), wanted, cancellationToken),
+                ({ }, null) => KeyRange.Only(Session.KeyBytes("key", name)),
+                (null, { }) => KeyRange.Prefix(session.PrefixBytes(common)),
                 _ => throw new UsageException("give either a key, or --prefix"),
             };
+            IAsyncEnumerable<WatchUpdate> updates = session.Client.WatchAsync(range, wanted, cancellationToken);
             if (wanted.FromRevision is { } first)
             {
                 ListOptions one = new() { PageSize = 1, KeysOnly = true };
-                ListPage now = await session.Client.ListPageAsync(KeyRange.All, one, cursor: null, cancellationToken);
+                ListPage now = await session.Client.ListPageAsync(range, one, cursor: null, cancellationToken);
                 if (first > now.Revision + 1)
                 {
                     session.Note($"the store is at revision {now.Revision}; waiting for revision {first}");

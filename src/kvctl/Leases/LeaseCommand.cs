@@ -74,7 +74,8 @@ internal static class LeaseCommand
                     return ExitCode.Ok;
                 }
 
-                await Task.Delay(renewed.Ttl / 3, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                int delayMs = int.CreateSaturating(renewed.Ttl.TotalMilliseconds / 3);
+                await Task.Delay(delayMs, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (cancellationToken.IsCancellationRequested)
                 {
                     return ExitCode.Ok;

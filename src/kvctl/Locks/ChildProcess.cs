@@ -14,10 +14,14 @@ internal static partial class ChildProcess
     /// <summary>The errno for a file that does not exist.</summary>
     private const int NoEntry = 2;
 
+    /// <summary>The errno for a directory.</summary>
+    private const int IsDirectory = 21;
+
+    private const int ExecuteAccess = 1;
     private const int BrokenPipeSignal = 13;
 
-    /// <summary>SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2. By default they would end only kvctl, and the child would run on without the lock.</summary>
-    private static readonly PosixSignal[] SurvivedSignals = [PosixSignal.SIGHUP, PosixSignal.SIGQUIT, (PosixSignal)10, (PosixSignal)12];
+    /// <summary>SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM. By default they would end only kvctl, and the child would run on without the lock.</summary>
+    private static readonly PosixSignal[] SurvivedSignals = [PosixSignal.SIGHUP, PosixSignal.SIGQUIT, (PosixSignal)10, (PosixSignal)12, (PosixSignal)14];
 
     /// <summary>How long to wait after Ctrl-C before sending SIGTERM to the child. The terminal sends Ctrl-C to the child too.</summary>
     private static readonly TimeSpan InterruptGracePeriod = TimeSpan.FromSeconds(20);
@@ -25,48 +29,54 @@ internal static partial class ChildProcess
     /// <summary>The time between SIGTERM and SIGKILL, while the lock is held.</summary>
     private static readonly TimeSpan TerminateGracePeriod = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often to record the child's descendant processes. Descendants must be recorded in advance: on Ctrl-C, a child shell exits at once, and its
-    /// children can no longer be found.</summary>
+    /// <summary>How often to record the child's descendant processes. One that clears its environment, as sudo does, cannot be found once its parent
+    /// has exited.</summary>
     private static readonly TimeSpan ScanPeriod = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Starts a program, and waits for it.</summary>
-    /// <inheritdoc cref="WaitAsync"/>
+    /// <summary>Starts a program, and waits for it. If the program must be terminated, its descendants are terminated too.</summary>
+    /// <param name="lossGracePeriod">The time between the loss of the lock and SIGKILL.</param>
+    /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM.</param>
+    /// <param name="lost">Cancelled when the lock is lost.</param>
+    /// <returns>The exit code; null if the process was terminated because the lock was lost.</returns>
     /// <inheritdoc cref="Start" path="/exception"/>
     public static async Task<int?> RunAsync(ProcessStartInfo start, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
     {
-        List<PosixSignalRegistration> survived = [.. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true))];
+        bool wasSignalled = false;
+        List<PosixSignalRegistration> survived = [.. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, Survive))];
         try
         {
+            string marker = ProcessTree.Mark(start);
             using Process process = Start(start);
-            return await WaitAsync(process, lossGracePeriod, interrupted, lost);
+            ProcessTree tree = new(process, marker);
+            survived.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => tree.Terminate()));
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(interrupted, lost);
+            Task ending = process.WaitForExitAsync(end.Token);
+            while (await Task.WhenAny(ending, Task.Delay(ScanPeriod, CancellationToken.None)) != ending)
+            {
+                tree.RecordChildren();
+            }
+
+            // If the program exited on its own, do not kill its descendants: it may have started a daemon on purpose.
+            bool hasEndedItself = !wasSignalled && !end.IsCancellationRequested && process.ExitCode - SignalExitCodeBase is < 1 or > MaxSignal;
+            return hasEndedItself ? process.ExitCode : await StopAsync(process, tree, lossGracePeriod, lost);
         }
         finally
         {
             survived.ForEach(registration => registration.Dispose());
         }
+
+        void Survive(PosixSignalContext sent)
+        {
+            sent.Cancel = true;
+            wasSignalled = true;
+        }
     }
 
-    /// <summary>Waits until a process exits. If the process must be terminated, its descendants are terminated too.</summary>
-    /// <param name="lossGracePeriod">The time between the loss of the lock and SIGKILL.</param>
-    /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM.</param>
-    /// <param name="lost">Cancelled when the lock is lost.</param>
-    /// <returns>The exit code; null if the process was terminated because the lock was lost.</returns>
-    public static async Task<int?> WaitAsync(Process process, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
+    private static async Task<int?> StopAsync(Process process, ProcessTree tree, TimeSpan lossGracePeriod, CancellationToken lost)
     {
-        ProcessTree tree = new(process);
-        using PosixSignalRegistration terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => tree.Terminate());
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(interrupted, lost);
-        Task ending = process.WaitForExitAsync(end.Token);
-        while (await Task.WhenAny(ending, Task.Delay(ScanPeriod, CancellationToken.None)) != ending)
-        {
-            tree.RecordChildren();
-        }
-
-        // If the program exited on its own, do not kill its descendants: it may have started a daemon on purpose.
-        bool hasEndedItself = !end.IsCancellationRequested && process.ExitCode - SignalExitCodeBase is < 1 or > MaxSignal;
-        if (hasEndedItself || await WaitForExitAsync(tree, InterruptGracePeriod, lost))
+        if (await WaitForExitAsync(tree, InterruptGracePeriod, lost))
         {
             return process.ExitCode;
         }
@@ -92,17 +102,31 @@ internal static partial class ChildProcess
             file = directories.Select(directory => Path.Combine(directory, start.FileName)).FirstOrDefault(IsExecutable);
         }
 
+        if (file is null || Access(file, ExecuteAccess) != 0)
+        {
+            throw new Win32Exception(file is null ? NoEntry : Marshal.GetLastPInvokeError());
+        }
+
+        if (Directory.Exists(file))
+        {
+            throw new Win32Exception(IsDirectory);
+        }
+
         // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that does nothing is not inherited.
         SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
-        start.FileName = Path.GetFullPath(file ?? throw new Win32Exception(NoEntry));
+
+        // Path.GetFullPath would remove ".." without following symbolic links.
+        start.FileName = Path.IsPathRooted(file) ? file : Path.Combine(Environment.CurrentDirectory, file);
         return Process.Start(start)!;
     }
 
     [LibraryImport("libc", EntryPoint = "signal")]
     private static partial nint SetHandler(int signal, nint handler);
 
-    private static bool IsExecutable(string path) =>
-        File.Exists(path) && !OperatingSystem.IsWindows() && File.GetUnixFileMode(path).HasFlag(UnixFileMode.UserExecute);
+    [LibraryImport("libc", EntryPoint = "access", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Access(string path, int mode);
+
+    private static bool IsExecutable(string path) => Access(path, ExecuteAccess) == 0 && !Directory.Exists(path);
 
     private static async Task<bool> WaitForExitAsync(ProcessTree tree, TimeSpan timeout, CancellationToken end)
     {

@@ -36,6 +36,7 @@ internal static class LockCommand
                 throw new UsageException("COMMAND is empty; name a program after --");
             }
 
+            RequireSeparated(session.Parsed, program);
             Array.ForEach(session.Parsed.GetValue(program) ?? [], word => Session.Utf8Bytes("argument of COMMAND", word));
             if (name.GetValue(session) is "list" or "ls" && !session.Parsed.Tokens.Any(token => token.Value == "--"))
             {
@@ -85,6 +86,21 @@ internal static class LockCommand
             return await HoldAsync(session, held, $"elected, {held.Fence}\n", cancellationToken);
         });
         return command;
+    }
+
+    /// <summary>Without a <c>--</c> before COMMAND, the parser would take some of its arguments for kvctl's own.</summary>
+    private static void RequireSeparated(ParseResult parsed, Argument program)
+    {
+        if (parsed.GetResult(program)?.Tokens is not [var first, ..] words)
+        {
+            return;
+        }
+
+        int typedWords = parsed.Tokens.SkipWhile(token => !ReferenceEquals(token, first)).Count();
+        if (typedWords > words.Count)
+        {
+            throw new UsageException($"some arguments after '{first.Value}' could be kvctl's own; write kvctl lock NAME [options] -- COMMAND");
+        }
     }
 
     private static (DurationOption Ttl, DurationOption Wait) CreateOptions() =>
@@ -148,12 +164,26 @@ internal static class LockCommand
             ProcessStartInfo start = new(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } };
 
             // The client reports the loss 5 % of the TTL before the lease can expire. The command must be gone by then.
-            return await ChildProcess.RunAsync(start, lossGracePeriod: ttl * 0.04, interrupted: cancellationToken, held.Lost) ?? Lost(session);
+            int? code = await ChildProcess.RunAsync(start, lossGracePeriod: ttl * 0.04, interrupted: cancellationToken, held.Lost);
+            return code is null || await WasRemovedAsync(session, held) ? Lost(session) : code.Value;
         }
         catch (Win32Exception exception)
         {
             session.Note($"'{file}' cannot be run: {Marshal.GetPInvokeErrorMessage(exception.NativeErrorCode)}");
             return NoSuchProgram;
+        }
+    }
+
+    /// <summary>A holder learns only by renewing that somebody has removed its lock. If no node responds, the lease's time still vouches for it.</summary>
+    private static async Task<bool> WasRemovedAsync(Session session, ILockHandle held)
+    {
+        try
+        {
+            return await session.Client.Leases.KeepAliveAsync(held.Lease, held.Lost) is null;
+        }
+        catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
+        {
+            return false;
         }
     }
 

@@ -4,7 +4,8 @@ namespace RaftStore.Kvctl.Locks;
 
 /// <summary>A program and its descendants. Descendants are recorded while they run, because a shell that exits leaves its children running. A separate process
 /// group is not used, because the program would lose access to the terminal. Without <c>/proc</c>, only the program itself is tracked.</summary>
-internal sealed partial class ProcessTree(Process root)
+/// <param name="marker">The result of <see cref="Mark"/>.</param>
+internal sealed partial class ProcessTree(Process root, string marker)
 {
     private const int SigKill = 9;
     private const int SigTerm = 15;
@@ -16,6 +17,15 @@ internal sealed partial class ProcessTree(Process root)
 
     /// <summary>True while the program or any of its known descendants is running.</summary>
     public bool IsRunning => FindRunning().Count > 0;
+
+    /// <summary>Adds a variable that descendants inherit, so that even one whose parent has exited at once can be found.</summary>
+    /// <returns>The variable's name.</returns>
+    public static string Mark(ProcessStartInfo start)
+    {
+        string name = $"LOCKED_JOB_{Guid.NewGuid():N}";
+        start.Environment[name] = "1";
+        return name;
+    }
 
     /// <summary>Records the descendants that run now.</summary>
     public void RecordChildren() => FindRunning();
@@ -47,11 +57,11 @@ internal sealed partial class ProcessTree(Process root)
     {
         try
         {
-            // In the stat file, counting from the end of the process name, field 1 is the state, field 2 is the parent's id and field 20 is the start time; see
-            // proc(5).
+            // In the stat file, counting from the end of the process name, field 1 is the state, field 2 is the parent's id, field 4 is the session and field
+            // 20 is the start time; see proc(5).
             return int.TryParse(Path.GetFileName(directory), out int id)
                 && File.ReadAllText(Path.Combine(directory, "stat")).Split(") ")[^1].Split(' ') is [not "Z", var parent, ..] fields
-                    ? new ProcessEntry(id, int.Parse(parent), fields[19]) : null;
+                    ? new ProcessEntry(id, int.Parse(parent), fields[3], fields[19]) : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -62,6 +72,18 @@ internal sealed partial class ProcessTree(Process root)
     [LibraryImport("libc", EntryPoint = "kill")]
     private static partial int Signal(int pid, int signal);
 
+    private bool IsMarked(int id)
+    {
+        try
+        {
+            return File.ReadAllText($"/proc/{id}/environ").Contains(marker);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
     private List<int> FindRunning()
     {
         lock (_gate)
@@ -69,6 +91,11 @@ internal sealed partial class ProcessTree(Process root)
             ProcessEntry[] all = OperatingSystem.IsLinux() ? [.. Directory.EnumerateDirectories("/proc").Select(Read).OfType<ProcessEntry>()] : [];
             List<int> running = root.HasExited ? [] : [root.Id];
             _seen.IntersectWith(all.Select(entry => (entry.Id, entry.Started)));
+
+            // A daemon has left kvctl's session.
+            string? session = Array.Find(all, entry => entry.Id == Environment.ProcessId)?.Session;
+            IEnumerable<ProcessEntry> marked = all.Where(entry => entry.Session == session && entry.Id != root.Id && IsMarked(entry.Id));
+            _seen.UnionWith(marked.Select(entry => (entry.Id, entry.Started)));
             running.AddRange(_seen.Select(seen => seen.Id));
             for (int i = 0; i < running.Count; i++)
             {
@@ -80,5 +107,5 @@ internal sealed partial class ProcessTree(Process root)
         }
     }
 
-    private sealed record ProcessEntry(int Id, int Parent, string Started);
+    private sealed record ProcessEntry(int Id, int Parent, string Session, string Started);
 }

@@ -58,14 +58,30 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         await copying;
     }
 
-    /// <summary>Whether clients still write to the source store.</summary>
-    public static async Task<bool> IsWrittenToAsync(ChangeFeed feed, CancellationToken cancellationToken)
+    /// <summary>Whether clients still write to the source store. The leases of stopped clients expire, so the deletion of a leased key does not count, and is
+    /// copied.</summary>
+    public async Task<bool> IsWrittenToAsync(ChangeFeed feed, CancellationToken cancellationToken)
     {
-        feed.Merge();
-        long before = feed.Seen;
         await Task.Delay(QuietTime, cancellationToken);
         feed.Merge();
-        return feed.Seen > before;
+        while (feed.Waiting > 0)
+        {
+            List<Event> changes = feed.Take(MaxBatchKeys);
+            if (changes.Exists(change => change.Type != EventType.Delete))
+            {
+                return true;
+            }
+
+            List<KeyValue> copies = await ReadAsync(target, changes.ConvertAll(change => change.Kv!.Key), cancellationToken);
+            if (copies.Count(copy => copy.Lease != 0) < changes.Count)
+            {
+                return true;
+            }
+
+            await WriteAsync(changes, cancellationToken);
+        }
+
+        return false;
     }
 
     /// <summary>Copies changes until cancellation.</summary>

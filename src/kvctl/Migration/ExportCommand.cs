@@ -40,14 +40,21 @@ internal static class ExportCommand
             long locks = 0;
             long leased = 0;
             ProgressTimer progress = new();
-            IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(KeyRange.Prefix(common), options, cancellationToken);
-            await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
+            KeyRange range = KeyRange.Prefix(common);
+            HashSet<ByteSequence>? claims = null;
+            IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, options, cancellationToken);
+            await foreach ((StoreEntry item, long revision) in pages.SelectMany(page => page.Entries, (page, item) => (item, page.Revision)))
             {
-                // An import would make a lock's key permanent. That would take the lock from its holder, and block etcd's clients for ever.
-                if (LockClaim.IsClaim(item.Key.Span, item.Lease))
+                // An import would make a lock's key permanent. That would take the lock from its holder, and block etcd's clients for ever. The same
+                // goes for the key of an election's leader, which is the one that has a claim of its lease below it.
+                if (item.Lease != 0)
                 {
-                    locks++;
-                    continue;
+                    claims ??= await ListClaimsAsync(session, range, options.Revision ?? revision, cancellationToken);
+                    if (claims.Contains(item.Key) || claims.Contains(LockClaim.KeyOf(item.Key.Span, item.Lease)))
+                    {
+                        locks++;
+                        continue;
+                    }
                 }
 
                 if (document is null)
@@ -74,6 +81,16 @@ internal static class ExportCommand
         return command;
     }
 
+    private static async Task<HashSet<ByteSequence>> ListClaimsAsync(Session session, KeyRange range, long revision, CancellationToken cancellationToken)
+    {
+        ListOptions options = new() { Consistency = session.Consistency, Revision = revision, KeysOnly = true };
+        return await session.Client.ListPagesAsync(range, options, cancellationToken)
+            .SelectMany(page => page.Entries)
+            .Where(item => LockClaim.IsClaim(item.Key.Span, item.Lease))
+            .Select(item => item.Key)
+            .ToHashSetAsync(cancellationToken: cancellationToken);
+    }
+
     private static void Summarize(Session session, long keys, long locks, long leased)
     {
         session.Note($"exported {TextFormat.Count(keys, "key")}");
@@ -84,7 +101,7 @@ internal static class ExportCommand
 
         if (leased > 0)
         {
-            session.Note($"warning: an import makes {TextFormat.Count(leased, "key")} with a lease permanent, such as a leader's or a registration");
+            session.Note($"warning: an import makes {TextFormat.Count(leased, "key")} with a lease permanent, such as a registration");
         }
     }
 }

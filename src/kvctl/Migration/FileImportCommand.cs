@@ -68,6 +68,7 @@ internal static class FileImportCommand
 
         BatchWriter writer = new(session, plan.Puts + plan.Deletes);
         long? revision = null;
+        long? before = null;
         try
         {
             foreach (List<ImportChange> batch in plan.Batches)
@@ -82,10 +83,17 @@ internal static class FileImportCommand
                 if (writer.Done == 0 && !plan.IsAtomic)
                 {
                     string scope = prefix is [] ? "every other later change in the whole store" : "the prefix's later changes";
-                    session.Note($"to undo it and {scope}, run: kvctl revert {TextFormat.ShellWord(Encoding.UTF8.GetString(prefix))} --to {revision - 1}");
+                    before = revision - 1;
+                    string revert = UndoHint.CommandOf(session, $"revert {TextFormat.ShellWord(Encoding.UTF8.GetString(prefix))} --to {before}");
+                    session.Note($"to undo it and {scope}, run: {revert}");
                 }
 
                 writer.Advance(batch.Count);
+            }
+
+            if (before is not null)
+            {
+                await UndoHint.WarnIfCompactedAsync(session, KeyRange.Prefix(prefix), before.Value, cancellationToken);
             }
         }
         catch (Exception e) when (!plan.IsAtomic && e is RaftStoreException or OperationCanceledException or UsageException)

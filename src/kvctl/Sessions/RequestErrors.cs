@@ -102,7 +102,9 @@ internal static class RequestErrors
         { Code: RaftStoreErrorCode.Compacted } when command == "revert" => " If the nodes take backups, add --from-backup with their --backup-to.",
         { Code: RaftStoreErrorCode.Compacted } when command == "undo" => " An undo needs the revision before it. See kvctl revert --from-backup.",
         { Code: RaftStoreErrorCode.ConditionFailed } when command == "undo" => " To take back the later changes too, use kvctl revert.",
-        { Status: 403 or 413 or 507 } when command == "undo" => " With --prefix, you may be able to undo a part of the revision.",
+        { Status: 403 } when command == "undo" => " With --prefix, you may be able to undo a part of the revision.",
+        { Status: 413 or 507 } when command is "undo" or "revert" =>
+            " Before you delete keys or take back only a part, save the old values: kvctl export PREFIX --at REVISION.",
         { Status: 414 } => " The key is too long for a URL; use kvctl txn.",
         { Code: RaftStoreErrorCode.WrongCluster, Status: not null } =>
             " Correct --endpoints or --cluster-id. After a restore, log in with --endpoints, and then repeat kvctl context add.",

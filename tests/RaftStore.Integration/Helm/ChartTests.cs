@@ -144,16 +144,20 @@ public sealed class ChartTests : IAsyncDisposable
     [Fact]
     public async Task Cluster_WithAccessAndADataKey_AdmitsAServiceAccountWithoutASecret()
     {
+        const string Login = "Log in with a service account";
         const string More = "--set dataKeySecret=data-key --set-json access.kubernetes.jwks=$(cat jwks.json)";
         await _kubernetes.StartAsync();
         await _kubernetes.RunAsync($"""
             {Guide("Install with TLS")}
             kubectl create secret generic data-key --from-literal=key=$(openssl rand -hex 32)
             kubectl get --raw /openid/v1/jwks >jwks.json
-            {Guide("Log in with a service account").Replace("helm upgrade", $"helm upgrade {More}")}
-            kubectl create serviceaccount web
+            {Guide(Login).Replace("helm upgrade", $"helm upgrade {More}")}
+            cat >volume.yaml <<END
+            {Guide(Login, block: 1)}END
+            {Guide(Login, block: 2).Replace("kubectl logs web", "")}
             """);
 
+        Assert.Matches(@"\b2\s*$", _kubernetes.Kubelet.LogOf("web"));
         Assert.Equal("200 403 401", $"{await PutAsync("web", "shop/k")} {await PutAsync("web", "other")} {await PutAsync("default", "shop/k")}");
         await _kubernetes.RunAsync("echo 'access: {prune: true, users: [], kubernetes: {rules: []}}' >less.yaml");
         await UpgradeAsync("replicas=3 -f less.yaml");
@@ -336,8 +340,12 @@ public sealed class ChartTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _kubernetes.DisposeAsync();
 
-    /// <summary>The first shell block of a section of the guide.</summary>
-    private static string Guide(string heading) => Repository.Read("docs/kubernetes.md").Split($"## {heading}\n")[1].Split("```sh\n")[1].Split("```")[0];
+    /// <summary>A code block of a section of the guide.</summary>
+    private static string Guide(string heading, int block = 0)
+    {
+        string section = Repository.Read("docs/kubernetes.md").Split($"## {heading}\n")[1];
+        return Regex.Matches(section, @"(?s)```\w+\n(.*?)```")[block].Groups[1].Value;
+    }
 
     private static string HelmCommand(string values) => $"helm upgrade --install raftstore {Chart} --reuse-values --wait --timeout 2m --set {values}";
 

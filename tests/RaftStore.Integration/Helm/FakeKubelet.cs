@@ -114,11 +114,12 @@ internal sealed class FakeKubelet : IAsyncDisposable
         JsonNode slices = await _plane.GetAsync($"/apis/discovery.k8s.io/v1/namespaces/{TestKubernetes.Namespace}/endpointslices");
         _image.WriteHosts(
             from slice in Each(slices["items"])
-            let service = $"{slice["metadata"]!["labels"]!["kubernetes.io/service-name"]}.{TestKubernetes.Namespace}.svc"
+            let service = (string)slice["metadata"]!["labels"]!["kubernetes.io/service-name"]!
             from endpoint in Each(slice["endpoints"])
             where (bool)endpoint["conditions"]!["ready"]!
             from name in endpoint["hostname"] is { } host ? [service, $"{host}.{service}"] : new[] { service }
-            select $"{endpoint["addresses"]![0]} {name}.cluster.local {name}");
+            let qualified = $"{name}.{TestKubernetes.Namespace}.svc"
+            select $"{endpoint["addresses"]![0]} {qualified}.cluster.local {qualified} {name}");
     }
 
     private async Task TerminateAsync(JsonNode pod)

@@ -77,6 +77,15 @@ public sealed class DefaultSerializerTests(Stores stores) : IDisposable
     }
 
     [Fact]
+    public async Task State_ThatOnlyLooksFullyMarked_IsKept()
+    {
+        Assert.Equal([3], (await RoundTripAsync(new Shelf { Sizes = { 3 } }, "shelf")).Sizes);
+        Assert.Equal(3, (await RoundTripAsync(new Crate { Stock = 3 }, "crate")).Stock);
+        Assert.Equal(3, (await RoundTripAsync(new Pallet(3), "pallet")).Stock);
+        Assert.Equal(3, (await RoundTripAsync(new Barrel { Stock = 3 }, "barrel")).Stock);
+    }
+
+    [Fact]
     public async Task Write_JsonThatVariesHarmlessly_IsAccepted()
     {
         ConcurrentDictionary<string, PlainProduct> unordered = new(concurrencyLevel: 1, capacity: 5000);
@@ -230,6 +239,51 @@ public sealed record Label(string Name)
 {
     [Id(0)]
     public int Copies { get; init; }
+}
+
+[GenerateSerializer]
+[SuppressMessage("Usage", "ORLEANS0004", Justification = "The test is about the missing attribute.")]
+[SuppressMessage("Style", "IDE0032", Justification = "The test is about a hand-written property.")]
+public sealed class Shelf
+{
+    private readonly List<int> _sizes = [];
+
+    [Id(0)]
+    public string? Name { get; set; }
+
+    public List<int> Sizes => _sizes;
+}
+
+[GenerateSerializer(GenerateFieldIds = GenerateFieldIds.PublicProperties)]
+[SuppressMessage("Usage", "ORLEANS0004", Justification = "The test is about the missing attribute.")]
+public sealed class Crate
+{
+    [Id(0)]
+    public string? Name { get; set; }
+
+    public int Stock { get; set; }
+}
+
+[GenerateSerializer]
+[SuppressMessage("Usage", "ORLEANS0004", Justification = "The test is about the missing attribute.")]
+[SuppressMessage("Style", "IDE1006", Justification = "The constructor must look like a primary one.")]
+public sealed record Pallet
+{
+    public Pallet(int Stock) => this.Stock = Stock;
+
+    [Id(0)]
+    public string? Name { get; set; }
+
+    public int Stock { get; }
+}
+
+public abstract class UnmarkedBase;
+
+[GenerateSerializer]
+public sealed class Barrel : UnmarkedBase
+{
+    [Id(0)]
+    public int Stock { get; set; }
 }
 
 public sealed record Delivery(DateTime SentAt)

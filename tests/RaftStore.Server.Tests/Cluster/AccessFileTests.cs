@@ -80,6 +80,20 @@ public sealed class AccessFileTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Changes_ThatWouldLeaveUnintendedAccess_AreRefusedOrLocked()
+    {
+        await ExpectAsync(0, "", "user", "add", "ci", "--no-password");
+
+        await ExpectAsync(0, "ci has no password yet", "auth", "apply", Write($$"""
+            {"roles":[{{Shop}}],"users":[{"name":"ci","roles":[],"hasPassword":true}],
+             "issuers":[{"name":"co","issuer":"{{_issuer.Url}}","audiences":["raftstore"],"clientId":"ui","rules":[{"claims":{"/sub":"a"},"roles":["shop"]}]}]}
+            """));
+
+        await ExpectAsync(3, "kvctl issuer unmap", "role", "delete", "shop");
+        await ExpectAsync(2, "not only dots", "token", "create", "..", "--role", "root");
+    }
+
+    [Fact]
     public async Task File_Wrong_ChangesNothing()
     {
         long revision = await RevisionAsync();

@@ -43,7 +43,7 @@ public sealed partial class GuideTests
     private static async Task<string> RunAsync(TestCluster cluster, string script)
     {
         string kvctl = Path.Combine(cluster.Directory, "kvctl");
-        await File.WriteAllTextAsync(kvctl, $"#!/bin/bash\nexec '{ServerProgram.DotnetPath}' '{ServerProgram.KvctlPath}' \"$@\"\n");
+        await File.WriteAllTextAsync(kvctl, $"#!/bin/bash\nexec '{string.Join("' '", ServerProgram.KvctlCommand)}' \"$@\"\n");
         File.SetUnixFileMode(kvctl, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         ProgramResult ran = await ProgramResult.RunAsync(new ProcessStartInfo("bash", ["-c", "exec 2>&1\n" + script])
         {

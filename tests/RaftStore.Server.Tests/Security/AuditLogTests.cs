@@ -67,6 +67,26 @@ public sealed class AuditLogTests : IDisposable
         Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(Path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
     }
 
+    [Fact]
+    public async Task Requests_OfAUserWithoutARole_LeaveShortAndTrueLines()
+    {
+        await using (TestServer server = await TestServer.StartReadyAsync(("audit-log", Path)))
+        {
+            await SendAsync(server, "POST", "/v1/locks/secret", """{"owner":"o","ttl":"1h"}""");
+            await SendAsync(server, "PUT", "/v1/auth/users/root", """{"password":"hidden","roles":["root"]}""");
+            await SendAsync(server, "PUT", "/v1/auth/users/ada", """{"password":"hers"}""");
+            await SendAsync(server, "POST", "/v1/auth/enable", "");
+            await SendAsync(server, "GET", "/v1/locks", null, "ada", "hers");
+            await SendAsync(server, "POST", "/v3/kv/range", $$"""{"key":"{{Convert.ToBase64String(new byte[100_000])}}"}""", "ada", "hers");
+            await SendAsync(server, "GET", "/metrics", null, "ada", "a guess");
+        }
+
+        string[] lines = await File.ReadAllLinesAsync(Path);
+        Assert.Matches("secret/.*\"ok\"", Assert.Single(lines, line => line.Contains("secret")));
+        Assert.All(lines, line => Assert.InRange(line.Length, 1, 10_000));
+        Assert.Contains(lines, line => line.Contains("GET /metrics") && line.Contains("ada"));
+    }
+
     // Defect: twenty reads, or the read of a range around it, hid a write.
     [Theory]
     [InlineData("success", true)]

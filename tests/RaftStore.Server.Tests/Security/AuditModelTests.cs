@@ -106,19 +106,22 @@ public sealed class AuditModelTests : IAsyncLifetime
     {
         await SendAsync("POST /v1/auth/access", """{"access":{"users":[{"name":"u1","roles":["ada"]},{"name":"u2","roles":["root"]}]}}""");
 
-        await AssertLineAsync("""{"about":"u1","granted":["ada"],"outcome":"ok","revision":1}""");
-        await AssertLineAsync("""{"about":"u2","granted":["root"],"outcome":"ok","revision":1}""");
+        await AssertLineAsync("""{"about":"u1","kind":"user","granted":["ada"],"outcome":"ok","revision":1}""");
+        await AssertLineAsync("""{"about":"u2","kind":"user","granted":["root"],"outcome":"ok","revision":1}""");
     }
 
-    [Fact]
-    public async Task Undo_SeveralKeys_HasTheirCommonPrefix()
+    [Theory]
+    [InlineData(2, """ "keys":[{"key":"ada/1","write":true},{"key":"ada/2","write":true}]""")]
+    [InlineData(17, """ "prefix":"ada/","write":true""")]
+    public async Task Undo_SeveralKeys_HasThemOrTheirCommonPrefix(int count, string keys)
     {
-        await SendAsync("POST /v1/txn", """{"encoding":"utf8","success":[{"put":{"key":"ada/1","value":""}},{"put":{"key":"ada/2","value":""}}]}""");
+        string puts = string.Join(',', Enumerable.Range(1, count).Select(i => $$$"""{"put":{"key":"ada/{{{i}}}","value":""}}"""));
+        await SendAsync("POST /v1/txn", $$"""{"encoding":"utf8","success":[{{puts}}]}""");
         await SkipLinesAsync();
 
         await SendAsync("POST /v1/revert", """{"undo":2}""");
 
-        await AssertLineAsync("""{"about":"undo 2","prefix":"ada/","write":true,"outcome":"ok","since":1,"revision":3}""");
+        await AssertLineAsync($$"""{"about":"undo 2",{{keys}},"outcome":"ok","since":1,"revision":3}""");
     }
 
     [Fact]
@@ -127,11 +130,12 @@ public sealed class AuditModelTests : IAsyncLifetime
         await SendAsync("PUT /v1/auth/roles/ada", """{"admin":["auth"]}""");
 
         await AssertLineAsync(
-            """{"about":"ada","granted":[{"admin":"auth"}],"revoked":[{"prefix":"ada/","access":"readwrite"}],"outcome":"ok","revision":1}""");
+            """{"about":"ada","kind":"role","granted":[{"admin":"auth"}],"revoked":[{"prefix":"ada/","access":"readwrite"}],"outcome":"ok","revision":1}""");
     }
 
     [Theory]
-    [InlineData("PUT /v1/auth/users/ada", """{"password":"another one"}""", """{"about":"ada","newPassword":true,"outcome":"ok","revision":1}""")]
+    [InlineData("PUT /v1/auth/users/ada", """{"password":"another one"}""",
+        """{"about":"ada","kind":"user","newPassword":true,"outcome":"ok","revision":1}""")]
     [InlineData("POST /v3/auth/user/grant", """{"user":"ada","role":"no"}""",
         """{"about":"ada, role no","outcome":"etcdserver: role name not found","revision":1}""")]
     [InlineData("GET /v1/kv/k?revision=9", null, """{"key":"k","outcome":"future-revision"}""")]
@@ -256,7 +260,8 @@ public sealed class AuditModelTests : IAsyncLifetime
             await CallAsync(line, body, EtcdMethods.UserRevokeRole, new UserRevokeRoleRequest { Name = tenant, Role = role });
         }
 
-        return new() { ["about"] = tenant, [isGranted ? "granted" : "revoked"] = new JsonArray(role), ["outcome"] = "ok", ["revision"] = Revision };
+        string field = isGranted ? "granted" : "revoked";
+        return new() { ["about"] = tenant, ["kind"] = "user", [field] = new JsonArray(role), ["outcome"] = "ok", ["revision"] = Revision };
     }
 
     private bool May(string key) => _roles[_user].Contains(key.Split('/')[0]);

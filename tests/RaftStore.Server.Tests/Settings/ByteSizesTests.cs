@@ -100,4 +100,13 @@ public sealed class ByteSizesTests
     [InlineData("a b:1")]
     [InlineData("a/b:1")]
     public void HostPort_AnythingElse_IsRefused(string text) => Assert.False(HostPort.TryParse(text, out _));
+
+    [Fact]
+    public void Host_TooLongForDns_IsRefusedAndUnknown()
+    {
+        string address = string.Join('.', Enumerable.Repeat(new string('a', 60), 5)) + ":7500";
+
+        Assert.False(HostPort.TryParse(address, out _));
+        Assert.Throws<System.Net.Sockets.SocketException>(() => RaftStore.Cluster.Transport.PeerAddress.Parse(address).Resolve());
+    }
 }

@@ -46,10 +46,10 @@ public static class GuideShell
     private static async Task<string> RunAsync(string script)
     {
         using TempDirectory directory = new();
-        foreach ((string name, string program) in new[] { ("kvctl", ServerProgram.KvctlPath), ("raftstore", ServerProgram.DllPath) })
+        foreach ((string name, string[] command) in new[] { ("kvctl", ServerProgram.KvctlCommand), ("raftstore", ServerProgram.Command) })
         {
             string path = directory.PathOf(name);
-            await File.WriteAllTextAsync(path, $"#!/bin/bash\nexec '{ServerProgram.DotnetPath}' '{program}' \"$@\"\n");
+            await File.WriteAllTextAsync(path, $"#!/bin/bash\nexec '{string.Join("' '", command)}' \"$@\"\n");
             File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         }
 

@@ -64,7 +64,12 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Author
     /// <summary>Returns a user's roles. Users may always read their own roles.</summary>
     public async Task<AuthRolesResponse> GetUserAsync(EtcdCall call, AuthNameRequest request)
     {
-        AuthView rules = await ReadAsync(call, request.Name == call.Service.Caller.Name ? RequiredPermission.Authenticated : RequiredPermission.Auth);
+        AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);
+        if (rules.FindUser(request.Name ?? "")?.Number != call.Service.Caller.Account)
+        {
+            rules = await ReadAsync(call, RequiredPermission.Auth);
+        }
+
         return new AuthRolesResponse { Header = node.Header(), Roles = [.. FindUser(rules, request.Name).Roles.Order(StringComparer.Ordinal)] };
     }
 

@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Members;
@@ -73,8 +74,9 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
     private static Configuration Throw(in MemberChangeOutcome outcome) => outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : outcome.Members;
 
     private static string ToAddress(List<string>? urls) =>
-        urls is [var url, ..] && Uri.TryCreate(url, UriKind.Absolute, out Uri? peer) && peer is { Port: > 0, Host.Length: > 0 }
-            ? peer.Authority : throw EtcdErrors.Invalid("given member URLs are invalid");
+        urls is [var url, ..] && Uri.TryCreate(url, UriKind.Absolute, out Uri? peer) && peer.Port > 0
+            && HostPort.TryParse($"{peer.Host}:{peer.Port}", out HostPort address)
+            ? address.ToString() : throw EtcdErrors.Invalid("given member URLs are invalid");
 
     private List<EtcdMember> ToMessages(Configuration configuration) => [.. configuration.Members.Select(member => ToMessage(configuration, member))];
 

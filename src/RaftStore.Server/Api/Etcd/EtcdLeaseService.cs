@@ -2,6 +2,7 @@ using System.Runtime.ExceptionServices;
 using Grpc.Core;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
+using RaftStore.Kv.Auth;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Leases;
@@ -119,6 +120,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         if (request.Keys)
         {
             view.Demand(lease);
+            call.Service.Audit?.NoteKeysOf(lease, KeyAccess.Read);
         }
 
         long remainingMs = await leases.RemainingMsAsync(call.Service, view, lease);

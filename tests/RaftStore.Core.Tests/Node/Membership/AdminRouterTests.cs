@@ -70,6 +70,19 @@ public sealed class AdminRouterTests
 
     public static TheoryData<string> Kinds => ["add", "remove", "replace", "update"];
 
+    // etcd's API names a new member after its address.
+    [Fact]
+    public void Addition_WithALongNameThroughAFollower_IsDone()
+    {
+        const string Address = "etcd-3.etcd-headless.my-production-namespace.svc.cluster.local:2380";
+        TestCluster cluster = new(3);
+        cluster.RunUntilLeader();
+
+        LearnerAddition addition = Newcomer with { Name = Address, PeerAddress = Address };
+
+        Assert.Equal(AdminResult.Done, cluster.Await(cluster.Followers[0].Replica.ChangeMembershipAsync(addition, cluster.NowMs + TimeoutMs)).Result);
+    }
+
     [Fact]
     public void Removal_RemainingVotersDiskHangs_IsRefused()
     {
@@ -77,8 +90,11 @@ public sealed class AdminRouterTests
         TestNode leader = cluster.RunUntilLeader();
         cluster.Run(500);
         cluster.Followers[0].IsDiskStalled = true;
-        cluster.Commit(leader, "a", "1");
-        cluster.Run(7000);
+        for (int second = 0; second < 7; second++)
+        {
+            cluster.Commit(leader, "a", "1");
+            cluster.Run(1000);
+        }
 
         MemberRemoval removal = new(cluster.Followers[1].Id, Force: false);
 

@@ -258,6 +258,16 @@ public sealed class MembershipTests
     }
 
     [Fact]
+    public void Removal_RemainingVotersDiskIsFull_IsRefused()
+    {
+        Driver leader = new Driver().Elected();
+        leader.KeepUp(200, 2, 3);
+        leader.Raft.Capacity = new Capacity(InLog: false, InMemory: true);
+
+        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new MemberRemoval(N2, Force: false)).Status);
+    }
+
+    [Fact]
     public void Removal_OneOfTwo_RefusedUnlessForced()
     {
         Driver leader = new Driver(2).Elected();

@@ -36,6 +36,21 @@ public sealed class HybridCacheTests(SingleNode node) : IClassFixture<SingleNode
         Assert.Equal(Enumerable.Range(0, 100).Select(i => i % 2 == 0 ? null : "new"), values);
     }
 
+    [Theory]
+    [InlineData(1000, 100_000)]
+    [InlineData(100_000, 1000)]
+    public async Task SetAsync_ValueDoesNotFit_RemovesTheOldOne(int maxEntryBytes, long quotaBytes)
+    {
+        HybridCache cache = Start(isWatching: false, configure: services => services.AddRaftStoreCache(options => options.MaxEntryBytes = maxEntryBytes));
+        await cache.SetAsync("k", "old");
+        Assert.Equal("old", await ReadAsync(Start(isWatching: false), "k"));
+        await node.Client.Maintenance.SetQuotaAsync(_prefix, quotaBytes);
+
+        await cache.SetAsync("k", new string('v', 5000));
+
+        Assert.Null(await ReadAsync(Start(isWatching: false), "k"));
+    }
+
     [Fact]
     public async Task BackgroundWrite_ThatStartsAfterTheRemove_IsSkipped()
     {

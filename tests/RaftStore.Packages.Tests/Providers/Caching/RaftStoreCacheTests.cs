@@ -153,6 +153,24 @@ public sealed class RaftStoreCacheTests(SingleNode node) : CacheContractTests
     }
 
     [Fact]
+    public async Task ReadOnlyStore_RefusesAWrite_AndServesTheOldEntryUntilItsDeadline()
+    {
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(1);
+        RaftStoreClient client = cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
+        await using ServiceProvider services = Services(client).AddSingleton<TimeProvider>(_clock).BuildServiceProvider();
+        IDistributedCache cache = services.GetRequiredService<IDistributedCache>();
+        await cache.SetAsync("session", [1], new() { SlidingExpiration = Hour });
+        await client.Maintenance.ChangeSettingsAsync(new Dictionary<string, string> { ["readOnly"] = "1" });
+
+        await Assert.ThrowsAsync<RaftStoreException>(() => cache.SetAsync("session", [2], new()));
+
+        _clock.Advance(Hour - Tick);
+        Assert.Equal([1], await cache.GetAsync("session"));
+        _clock.Advance(Tick);
+        Assert.Null(await cache.GetAsync("session"));
+    }
+
+    [Fact]
     public async Task Permissions_OnThePrefix_SufficeAndAHiddenFailureIsLoggedAndCounted()
     {
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(1);

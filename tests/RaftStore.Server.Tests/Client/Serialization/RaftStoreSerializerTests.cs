@@ -125,7 +125,7 @@ public sealed partial class RaftStoreSerializerTests
 
     private sealed class Page : List<string>
     {
-        public string? Owner { get; set; }
+        public string Owner { get; } = "ada";
     }
 
     /// <summary>Stands for a type with a property that reads the clock.</summary>

@@ -149,6 +149,34 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
         Assert.Contains("still writes", printed);
     }
 
+    [Fact]
+    public async Task Import_InterruptedWhileLeasesEnd_DoesNotTakeThatForAWriter()
+    {
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
+        using EtcdCaller source = new(from.Nodes[0].ClientUrl);
+        Queue<long> leases = [];
+        for (int i = 0; i < 50; i++)
+        {
+            long lease = await source.GrantAsync(600);
+            await source.PutAsync($"agent/{i}", "up", lease);
+            leases.Enqueue(lease);
+        }
+
+        using Process import = await StartFollowingAsync(from.Nodes[0].ClientAddress, to.Nodes[0].ClientAddress);
+
+        Signals.Send(import.Id, Signals.Terminate);
+        while (!import.HasExited && leases.TryDequeue(out long lease))
+        {
+            await source.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease });
+            await Task.Delay(500);
+        }
+
+        string printed = await import.StandardError.ReadToEndAsync();
+        await import.WaitForExitAsync();
+        Assert.True(import.ExitCode == 0, printed);
+    }
+
     private static async Task AddRoleAsync(EtcdCaller store, string name, params Permission[] permissions)
     {
         await store.CallAsync(EtcdMethods.RoleAdd, new AuthNameRequest { Name = name });
@@ -219,7 +247,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
         (await store.ListAsync("k/")).Kvs!.OrderBy(item => item.CreateRevision).Select(item => $"{Text(item.Key)}={Text(item.Value)} {item.Lease}").ToList();
 
     private static Process Start(string[] arguments) =>
-        Process.Start(new ProcessStartInfo(ServerProgram.DotnetPath, [ServerProgram.KvctlPath, .. arguments])
+        Process.Start(new ProcessStartInfo(ServerProgram.KvctlCommand[0], [.. ServerProgram.KvctlCommand[1..], .. arguments])
         {
             RedirectStandardError = true,
             RedirectStandardOutput = true,

@@ -95,6 +95,19 @@ public sealed class BackupCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task Verify_IntactFilesThatTheClusterGaveUp_AreRestorable()
+    {
+        using ArchiveFixture source = new(Target);
+        ArchiveFile backup = source.Backup();
+        source.Put(2);
+        ArchiveFile changes = source.Changes(after: 1);
+        source.Backup();
+        source.Archive.Publish(source.Manifest.WithLost([backup, changes]).WithRepaired([backup, changes]));
+
+        Assert.Contains("restorable: revisions 1 to 3, ", (await RunAsync("verify", Target)).Text);
+    }
+
+    [Fact]
     public async Task ListAndVerify_Gap_IsShownAndFailsOnlyIfTheNewestChangesAreLost()
     {
         ArchiveFile newestBackup = WriteTwoRanges();

@@ -110,6 +110,14 @@ public sealed class CheckReportTests
     }
 
     [Fact]
+    public void Faults_OneFailed_IsInTheVerdict()
+    {
+        CheckSummary summary = Summary([Put("a", 1)], 2) with { HasFailedFaults = true };
+
+        Assert.Contains("same state; but some faults could not be started or ended", CheckReport.ToText(summary));
+    }
+
+    [Fact]
     public void Faults_RequestedButMissing_AreInTheVerdict()
     {
         CheckSummary calm = Summary([Put("a", 1)], 2) with { Faults = [] };

@@ -55,7 +55,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
             left alone because of a lease: 1 key
                 app/lock
             restored {keys + 1}, deleted 1, revision {last + 1}
-            to undo this: kvctl revert app/ --to {last}
+            to undo this: kvctl revert app/ --to {last} --endpoints {_cluster.Nodes[0].Endpoint}
 
             """, ran.Text);
         Assert.Equal(then, await ListAsync());

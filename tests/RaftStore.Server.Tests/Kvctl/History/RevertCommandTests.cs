@@ -19,13 +19,13 @@ public sealed class RevertCommandTests
         Shell.Ran ran = await RunAsync(server, "y\n");
 
         Assert.Equal((0, 10), (ran.Code, ran.Text.Split("\n+++ p/").Length - 1));
-        Assert.EndsWith("""
+        Assert.EndsWith($"""
             and 2 more; --dry-run shows all
             from revision 9 back to 4: 12 keys to restore, 0 to delete
             left alone because of a lease: 1 key
                 p/held
             restored 12, deleted 0, revision 15
-            to undo this: kvctl undo 15
+            to undo this: kvctl undo 15 --endpoints {server.Endpoint}
 
             """, ran.Text);
         Assert.Equal("""/v1/revert?prefix=p/ {"to":"4","unchangedSince":9}""", $"{server.Requests[^1].Target} {server.Requests[^1].BodyText}");

@@ -25,7 +25,7 @@ public sealed class UndoTests : IAsyncLifetime
     {
         await Enumerable.Range(0, 12).Aggregate(_client.Txn(), (txn, i) => txn.Put($"app/{i}", "v")).CommitAsync();
         Assert.EndsWith("app/9\nwould delete 12 keys\n", await OkAsync("del --prefix app/ --dry-run"));
-        (await RunAsync("del --prefix app/")).AssertReports(0, "kvctl undo 3");
+        (await RunAsync("del --prefix app/")).AssertReports(0, "kvctl undo 3 --endpoints ");
         await _client.PutAsync("app/later", "kept");
 
         string log = await OkAsync("log --min-deletes 2");
@@ -42,7 +42,7 @@ public sealed class UndoTests : IAsyncLifetime
         await RunAsync("import -", await OkAsync("export app/ --revision 2"));
         Assert.Equal(13, await _client.CountAsync(KeyRange.All));
 
-        static string SuggestedBy(string output) => Regex.Match(output, "kvctl (undo .*)").Groups[1].Value + " --yes";
+        static string SuggestedBy(string output) => Regex.Match(output, @"kvctl (undo \d+)").Groups[1].Value + " --yes";
     }
 
     [Fact]
@@ -60,9 +60,19 @@ public sealed class UndoTests : IAsyncLifetime
 
         await OkAsync("undo 2 --prefix a/ --yes");
         Assert.Equal("b/1\tlater\nleased\tv\n", await OkAsync("list"));
-        (await RunAsync("del --prefix leased")).AssertReports(0, "except for 1 key with a lease");
+        (await RunAsync("del --prefix leased")).AssertReports(0, "cannot be brought back");
         await OkAsync("settings set requestCostMax=2");
         (await RunAsync("del --prefix b/")).AssertReports(0, "after raising the setting requestCostMax");
+    }
+
+    [Fact]
+    public async Task Delete_LargerThanTheHistoryBehindManyOlderChanges_PromisesNoUndo()
+    {
+        await OkAsync("settings set quotaBytes=16MiB");
+        await Concurrently.RunAsync(300, _ => Enumerable.Range(0, 100).Aggregate(_client.Txn(), (txn, i) => txn.Put($"t/{i}", "v")).CommitAsync());
+        await Concurrently.RunAsync(6, i => _client.PutAsync($"u/{i}", new byte[1_000_000]));
+
+        (await RunAsync("del --prefix u/")).AssertReports(0, "only a backup can undo it");
     }
 
     [Fact]
@@ -148,6 +158,22 @@ public sealed class UndoTests : IAsyncLifetime
         string draft = Regex.Match(ran.Error, "kept in (.*)").Groups[1].Value;
         Assert.Equal((text, "theirs"), (await File.ReadAllTextAsync(draft), await OkAsync("get k")));
         Directory.Delete(Path.GetDirectoryName(draft)!, recursive: true);
+    }
+
+    [Theory]
+    [InlineData("INT", 0, "new")]
+    [InlineData("TERM", 4, "old")]
+    public async Task Edit_SignalWhileTheEditorIsOpen_SavesOnlyAfterCtrlC(string signal, int code, string value)
+    {
+        using TempDirectory drafts = new();
+        await OkAsync("put k old");
+        string[] environment = [$"TMPDIR={drafts.PathOf("")}", "VISUAL=", $"EDITOR=kill -{signal} $PPID; sleep 3; echo new >"];
+        string[] edit = [.. ServerProgram.KvctlCommand, "edit", "k", "--timeout", "80s", "--endpoints", $"{_cluster.Nodes[0].Endpoint}"];
+
+        using ServerProcess kvctl = ServerProcess.StartProgram(["env", .. environment, .. edit]);
+
+        Assert.Equal(code, await kvctl.ExitCodeAsync());
+        Assert.Equal(value, await OkAsync("get k"));
     }
 
     [Fact]

@@ -190,10 +190,10 @@ public sealed class DataCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/", "-o", "json");
 
         ran.AssertExit(0, """{"revision":11,"deleted":7005}""" + "\n");
-        Assert.Matches("deleted 7000 keys so far.*kvctl undo 10\n.*kvctl undo 11\n$", ran.Error);
+        Assert.Matches("deleted 7000 keys so far.*\n.*\n.*kvctl undo 10 .*\n.*kvctl undo 11 .*\n$", ran.Error);
         Assert.Equal(
-            ["/v1/kv?prefix=p/", "/v1/kv?prefix=p/&keys_only=true&limit=1000", "/v1/kv?start=p/&end=p/2", "/v1/revert?prefix64=&undo=10",
-                "/v1/kv?prefix=p/&keys_only=true&limit=1000", "/v1/kv?prefix=p/", "/v1/revert?prefix64=&undo=11"],
+            ["/v1/kv?prefix=p/", "/v1/kv?prefix=p/&keys_only=true&limit=1000", "/v1/kv?start=p/&end=p/2",
+                "/v1/kv?prefix=p/&keys_only=true&limit=1000", "/v1/kv?prefix=p/", "/v1/revert?prefix64=&undo=10", "/v1/revert?prefix64=&undo=11"],
             server.Requests.Select(request => request.Target));
     }
 

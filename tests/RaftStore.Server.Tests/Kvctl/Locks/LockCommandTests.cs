@@ -21,7 +21,8 @@ public sealed class LockCommandTests
         Shell.Ran ran = await RunAsync(server, "lock", "my job", "--", "sh", "-c", script);
 
         Assert.Equal(code, ran.Code);
-        Assert.Equal(["POST /v1/locks/my%20job", "DELETE /v1/leases/5"], server.Requests.Select(one => $"{one.Method} {one.Target}"));
+        IEnumerable<string> requests = server.Requests.Select(one => $"{one.Method} {one.Target}");
+        Assert.Equal(["POST /v1/locks/my%20job", "POST /v1/leases/5/keepalive", "DELETE /v1/leases/5"], requests);
     }
 
     [Fact]
@@ -85,18 +86,44 @@ public sealed class LockCommandTests
 
     // Defects: a job that the shell had started, or one that ignored SIGTERM, ran on beside the next holder's.
     [Theory]
-    [InlineData("sh -c 'echo begun; exec cat'; echo done")]
+    [InlineData("sh -c 'echo begun; exec sleep 600'; echo done")]
+    [InlineData("(sleep 600 &); echo begun; sleep 600")]
     [InlineData("trap 'sleep 4; echo done' TERM; echo begun; while :; do sleep 1; done")]
     public async Task Lock_Lost_TerminatesChildProcesses(string job)
     {
-        ProcessStartInfo script = new("sh", ["-c", job]) { RedirectStandardInput = true, RedirectStandardOutput = true };
-        using Process shell = Process.Start(script)!;
-        Assert.Equal("begun", await shell.StandardOutput.ReadLineAsync());
+        using TempDirectory directory = new();
+        string pipe = directory.PathOf("pipe");
+        await ProgramResult.RunAsync(new ProcessStartInfo("mkfifo", [pipe]));
+        using CancellationTokenSource lost = new();
+        ProcessStartInfo script = new("sh", ["-c", $"exec >{pipe}; {job}"]);
+        Task<int?> running = ChildProcess.RunAsync(script, lossGracePeriod: TimeSpan.Zero, CancellationToken.None, lost.Token);
+        using StreamReader output = new(pipe);
+        Assert.Equal("begun", await output.ReadLineAsync());
 
-        Assert.Null(await ChildProcess.WaitAsync(shell, lossGracePeriod: TimeSpan.Zero, CancellationToken.None, lost: new CancellationToken(canceled: true)));
+        await lost.CancelAsync();
 
         // The output ends when the last process that has it is gone.
-        Assert.Empty(await shell.StandardOutput.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(1)));
+        Assert.Null(await running);
+        Assert.Empty(await output.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(1)));
+    }
+
+    [Fact]
+    public async Task Lock_RemovedSinceTheLastRenewal_ExitsWith1()
+    {
+        using var server = new ScriptedServer(request => request.Target.StartsWith("/v1/locks") ? Granted : Reply.Problem(404, "lease-not-found", null));
+
+        (await RunAsync(server, "lock", "job", "--ttl", "1h", "--", "true")).AssertReports(1, "the lock is lost");
+    }
+
+    [Theory]
+    [InlineData("echo git checkout -- file", 2, "-- COMMAND")]
+    [InlineData("echo --timeout 5s", 2, "-- COMMAND")]
+    [InlineData("/usr", 127, "Is a directory")]
+    public async Task Lock_CommandThatCannotRunAsTyped_IsRefused(string command, int code, string said)
+    {
+        using var server = new ScriptedServer(Granted);
+
+        (await RunAsync(server, ["lock", "job", .. command.Split(' ')])).AssertReports(code, said);
     }
 
     private static Task<Shell.Ran> RunAsync(ScriptedServer server, params string[] args) =>

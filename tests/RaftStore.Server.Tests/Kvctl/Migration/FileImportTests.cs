@@ -59,15 +59,16 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     }
 
     [Fact]
-    public async Task Export_PrefixWithALock_LeavesOutItsKey()
+    public async Task Export_PrefixWithALockAndAnElection_LeavesOutTheirKeys()
     {
+        await using ILeadership led = await store.Client.Elections.CampaignAsync(_prefix + "boss", "ada");
         await using ILockHandle held = await store.Client.Locks.AcquireAsync(_prefix + "job");
         await store.Client.PutAsync(_prefix + "state", "running", new PutOptions { Lease = held.Lease });
 
         Shell.Ran exported = await store.RunAsync("export", _prefix);
 
         Assert.Contains(_prefix + "state", Assert.Single(exported.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries)));
-        Assert.Contains("left out 1 key of locks", exported.Error);
+        Assert.Contains("left out 3 keys of locks", exported.Error);
     }
 
     [Fact]
@@ -155,7 +156,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Assert.Equal(!isAtomic, ran.Error.Contains("not atomic"));
         if (!isAtomic)
         {
-            Assert.Contains($"kvctl revert {_prefix} --to {before}\n", ran.Error);
+            Assert.Contains($"kvctl revert {_prefix} --to {before} ", ran.Error);
         }
     }
 

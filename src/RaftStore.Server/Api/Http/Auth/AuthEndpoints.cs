@@ -89,7 +89,8 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     {
         if (NameIn(request, out string name) is { } malformed)
         {
-            return malformed;
+            // This error tells that there is no such user.
+            return (await auth.ReadAsync(request.Call with { Permission = RequiredPermission.Auth })).Problem ?? malformed;
         }
 
         if (HttpMethods.IsPut(context.Request.Method))

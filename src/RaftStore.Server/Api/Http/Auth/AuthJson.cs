@@ -36,7 +36,7 @@ internal static class AuthJson
     /// <summary>Checks the name of a user, a role, a token or an issuer.</summary>
     /// <returns>The error, or null.</returns>
     public static Problem? CheckName(string name) => AuthRecord.IsPlainName(name) ? null
-        : JsonBody.Invalid($"A name has 1 to {AuthRecord.MaxPlainNameLength} letters, digits, '.', '_' or '-'; '{name}' does not.");
+        : JsonBody.Invalid($"A name has 1 to {AuthRecord.MaxPlainNameLength} letters, digits, '.', '_' or '-', and not only dots; '{name}' does not.");
 
     /// <summary>Validates a request to create a token.</summary>
     /// <param name="ttlMs">The token's lifetime in milliseconds; 0 if the token never expires.</param>

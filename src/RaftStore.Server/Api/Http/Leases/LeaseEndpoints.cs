@@ -1,6 +1,7 @@
 using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Kv;
+using RaftStore.Kv.Auth;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Leases;
 
@@ -146,6 +147,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         if (wantsKeys)
         {
             view.Demand(lease);
+            request.Audit?.NoteKeysOf(lease, KeyAccess.Read);
             if (Hold(context, lease.Keys.Take(LimitOf(request)).Select(key => key.Length), lease.KeyBytes) is { } overloaded)
             {
                 return overloaded;
