@@ -136,33 +136,37 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
         // in each value.
         long? beganTicks = mayBeHybrid ? HybridCachePayloadHeader.Parse(key, entry.AsMemory(CacheEntry.HeaderBytes))?.CreatedTicks : null;
         bool isHybridValue = beganTicks is not null;
+        if (entry.Length > _maxEntryBytes)
+        {
+            if (isHybridValue)
+            {
+                await EnqueueAsync("remove", entryKey, RemoveOldValueAsync, beganTicks, token).ConfigureAwait(false);
+            }
+
+            ArgumentException tooLarge = new(
+                $"The value has {value.Length} bytes, but the limit is {_maxEntryBytes - CacheEntry.HeaderBytes}. Cache a smaller value, or raise both " +
+                $"the cluster's valueBytesMax and {nameof(RaftStoreCacheOptions)}.{nameof(RaftStoreCacheOptions.MaxEntryBytes)}.", nameof(value));
+            Telemetry.Failed("set", tooLarge);
+            throw tooLarge;
+        }
+
         await EnqueueAsync("set", entryKey, StoreAsync, beganTicks, token).ConfigureAwait(false);
 
         async Task StoreAsync()
         {
             try
             {
-                RequireFits(entry.AsSpan(CacheEntry.HeaderBytes));
                 await _store.WriteAsync(entryKey, entry, expiration, nowTicks).ConfigureAwait(false);
             }
-            catch (Exception e) when (isHybridValue && e is ArgumentException or RaftStoreException { Status: 413 or 507 })
+            catch (RaftStoreException e) when (isHybridValue && e.Status is 413 or 507)
             {
-                // HybridCache hides this error, so other instances would go on serving the old value.
-                await _store.DeleteAsync(entryKey, NotifiesEveryRemoval).ConfigureAwait(false);
+                await RemoveOldValueAsync().ConfigureAwait(false);
                 throw;
             }
         }
-    }
 
-    private void RequireFits(ReadOnlySpan<byte> value)
-    {
-        int limit = _maxEntryBytes - CacheEntry.HeaderBytes;
-        if (value.Length > limit)
-        {
-            throw new ArgumentException(
-                $"The value has {value.Length} bytes, but the limit is {limit}. Cache a smaller value, or raise both " +
-                $"the cluster's valueBytesMax and {nameof(RaftStoreCacheOptions)}.{nameof(RaftStoreCacheOptions.MaxEntryBytes)}.", nameof(value));
-        }
+        // HybridCache hides a refusal, so other instances would go on serving the old value.
+        Task RemoveOldValueAsync() => _store.DeleteAsync(entryKey, mustNotify: false);
     }
 
     private async Task EnqueueAsync(string operation, string entryKey, Func<Task> write, long? beganTicks, CancellationToken token)

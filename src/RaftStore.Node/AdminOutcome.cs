@@ -60,7 +60,7 @@ public enum AdminResult
     /// <summary>The member's state cannot be trusted, because it differs from the majority's state.</summary>
     MajorityDiffers = 18,
 
-    /// <summary>The learner has too little memory for the store.</summary>
+    /// <summary>The learner has too little memory for the store, or a full disk.</summary>
     TooSmall = 19,
 
     /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This result is never sent to another

@@ -52,8 +52,7 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
         string read = _json.Serialize(_json.Deserialize(typeof(T), json), typeof(T));
         if (read != json && !IsKept(Normalize(json), Normalize(read), Normalize(_json.Serialize(input, typeof(T)))))
         {
-            throw new InvalidOperationException(
-                $"This {typeof(T)} does not read back as it is written. Mark its classes with [GenerateSerializer], and their members with [Id].");
+            throw NotKept(typeof(T));
         }
 
         return new BinaryData(json);
@@ -61,6 +60,9 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
 
     public T? Deserialize<T>(BinaryData input) => input.ToMemory() is { Span: [BinaryMarker, ..] } bytes
         ? binary.Deserialize<T>(bytes[1..]) : (T?)_json.Deserialize(typeof(T), input.ToString());
+
+    private static InvalidOperationException NotKept(Type type) => new($"This {type} does not read back as it is written. Mark its classes and their base "
+        + "classes with [GenerateSerializer], and their members with [Id] or [NonSerialized].");
 
     /// <summary>Compares all members but those that change by themselves, such as a property that reads the clock.</summary>
     /// <param name="again">The original, written a second time.</param>
@@ -101,17 +103,28 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
         return [.. parts];
     }
 
-    private static bool LosesMembers(Type type, FieldInfo[] fields)
+    private static bool LosesMembers(Type type, FieldInfo[] fields) =>
+        type.IsDefined(typeof(OmitDefaultMemberValuesAttribute)) || Array.Exists(fields, field => !field.IsDefined(typeof(IdAttribute)) && IsLost(type, field));
+
+    /// <summary>True if a field without an id may hold the value of a public member without one.</summary>
+    private static bool IsLost(Type type, FieldInfo field)
     {
         PropertyInfo[] properties = type.GetProperties(OwnMembers);
+        PropertyInfo[] unmarked = Array.FindAll(properties, property => property is { GetMethod.IsPublic: true } && !HasId(type, property));
+        if (Array.Find(properties, property => BackingFieldOf(property) == field) is { } owner)
+        {
+            return unmarked.Contains(owner);
+        }
 
-        // A field without an id may hold the value of any hand-written property without an id.
-        bool hasOpenProperty = Array.Exists(properties, property => property is { GetMethod.IsPublic: true }
-            && property.GetIndexParameters().Length == 0 && BackingFieldOf(property) is null && !HasId(type, property));
-        bool isFramework = type.Namespace?.StartsWith("System.", StringComparison.Ordinal) is true;
-        return type.IsDefined(typeof(OmitDefaultMemberValuesAttribute)) || Array.Exists(fields, field => !field.IsDefined(typeof(IdAttribute))
-            && (Array.Find(properties, property => BackingFieldOf(property) == field) is { } owner
-                ? owner.GetMethod?.IsPublic is true && !HasId(type, owner) : field.IsPublic || (hasOpenProperty && !isFramework)));
+        if (field.IsPublic || type.Namespace?.StartsWith("System.", StringComparison.Ordinal) is true)
+        {
+            return field.IsPublic;
+        }
+
+        // A hand-written property without a setter is computed, unless it exposes a collection.
+        bool isCollection = field.FieldType != typeof(string) && field.FieldType.IsAssignableTo(typeof(System.Collections.IEnumerable));
+        return unmarked.Where(property => property.GetIndexParameters().Length == 0 && BackingFieldOf(property) is null)
+            .Any(property => property.CanWrite || (isCollection && field.FieldType.IsAssignableTo(property.PropertyType)));
     }
 
     /// <summary>Orleans numbers the primary parameters of a record by itself. On request it numbers all public properties, unless a member has an id.</summary>
@@ -192,16 +205,22 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
     [UnconditionalSuppressMessage("Trimming", "IL2109", Justification = NotTrimmed)]
     private sealed class StateContractResolver : DefaultContractResolver
     {
-        protected override List<MemberInfo> GetSerializableMembers(Type objectType)
+        /// <summary>Refuses to write members with an id that JSON has no place for: those of a collection, and two of one name.</summary>
+        protected override JsonContract CreateContract(Type objectType)
         {
-            List<MemberInfo> members = base.GetSerializableMembers(objectType);
-            for (Type? level = objectType; level is not null; level = level.BaseType)
+            JsonContract contract = base.CreateContract(objectType);
+            string[] names = [.. MembersWithIds(objectType).Select(member => member.Name)];
+            int places = contract is JsonArrayContract or JsonDictionaryContract ? 0 : names.Distinct().Count();
+            if (places < names.Length)
             {
-                members = [.. members.UnionBy(level.GetMembers(OwnMembers).Where(member => member.IsDefined(typeof(IdAttribute))), member => member.Name)];
+                contract.OnSerializingCallbacks.Add((_, _) => throw NotKept(objectType));
             }
 
-            return members;
+            return contract;
         }
+
+        protected override List<MemberInfo> GetSerializableMembers(Type objectType) =>
+            [.. base.GetSerializableMembers(objectType).UnionBy(MembersWithIds(objectType), member => member.Name)];
 
         protected override JsonProperty CreateProperty(MemberInfo member, MemberSerialization memberSerialization)
         {
@@ -209,9 +228,13 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
             FieldInfo? field = member is PropertyInfo { CanWrite: false } readOnly ? BackingFieldOf(readOnly) : member as FieldInfo;
             property.ValueProvider = field is null ? property.ValueProvider : new ReflectionValueProvider(field);
             property.Readable |= member.IsDefined(typeof(IdAttribute));
+            property.Ignored &= !member.IsDefined(typeof(IdAttribute));
             property.Writable = field is not null || member is PropertyInfo { CanWrite: true };
             property.ObjectCreationHandling ??= property.Writable ? ObjectCreationHandling.Replace : null;
             return property;
         }
+
+        private static IEnumerable<MemberInfo> MembersWithIds(Type? type) => type is null
+            ? [] : type.GetMembers(OwnMembers).Where(member => member.IsDefined(typeof(IdAttribute))).Concat(MembersWithIds(type.BaseType));
     }
 }

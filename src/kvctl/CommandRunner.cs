@@ -93,7 +93,7 @@ internal static class CommandRunner
             ResponseFileTokenReplacer = null,
         });
 
-        if (ParseErrors.Of(parsed) is { } problem)
+        if ((LockCommand.FindAmbiguity(parsed) ?? ParseErrors.Of(parsed)) is { } problem)
         {
             io.Note(problem);
             io.Say($"Try: {(ParseErrors.IsBeforeCommand(parsed) ? "kvctl" : parsed.CommandResult.Command.FullName())} --help");

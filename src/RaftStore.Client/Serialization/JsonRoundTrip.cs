@@ -84,7 +84,8 @@ internal static class JsonRoundTrip
 
         if (type.Kind is JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary && Array.Find(type.Type.GetMembers(Visible), IsOwnData) is { } lost)
         {
-            throw new NotSupportedException($"{type.Type} would be read back without {lost.Name}. Put the collection into a member of its own.");
+            throw new NotSupportedException(
+                $"{type.Type} would be read back without {lost.Name}. Mark that with [JsonIgnore], or put the collection into a member of its own.");
         }
 
         if (type.Kind != JsonTypeInfoKind.Object || Nullable.GetUnderlyingType(type.Type) is not null)
@@ -116,13 +117,14 @@ internal static class JsonRoundTrip
         };
     }
 
-    /// <summary>True for a field or an automatic property that an application has added to a collection. JSON keeps only a collection's items.</summary>
+    /// <summary>True for a field or a stored property that an application has added to a collection. JSON keeps only a collection's items.</summary>
     private static bool IsOwnData(System.Reflection.MemberInfo member)
     {
         Type owner = member.DeclaringType!;
         bool isFramework = owner.Namespace?.Split('.')[0] == "System";
         bool hasValue = member is FieldInfo || owner.GetField($"<{member.Name}>k__BackingField", Hidden) is not null;
-        return hasValue && !isFramework && !member.IsDefined(typeof(JsonIgnoreAttribute));
+        bool isSettable = member is PropertyInfo { CanWrite: true } property && property.GetIndexParameters().Length == 0;
+        return (hasValue || isSettable) && !isFramework && !member.IsDefined(typeof(JsonIgnoreAttribute));
     }
 
     /// <returns>Null for a computed property.</returns>

@@ -165,6 +165,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
                 return false;
             }
 
+            if (_links[from.Id] is { Peer.IsNameless: true } nameless)
+            {
+                Reach(nameless.Peer with { Name = from.Name }, nameless.IsNonMember);
+            }
+
             // A peer that reconnects has abandoned its previous connection, even if this node has not noticed yet.
             isNonMember = _links[from.Id].IsNonMember;
             PeerSocket?[] incoming = _links[from.Id].Incoming;
@@ -308,6 +313,12 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     private void Reach(Member peer, bool isNonMember)
     {
         PeerLink? old = _links.GetValueOrDefault(peer.Id);
+        if (peer.IsNameless && old is { Peer.IsNameless: false })
+        {
+            // This node's log lacks the entry with the name, which the member has told it in a handshake.
+            peer = peer with { Name = old.Peer.Name };
+        }
+
         if (old is not null && old.Peer.Name == peer.Name)
         {
             Redescribe(old, peer, isNonMember);

@@ -1,7 +1,6 @@
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
-using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.History;
 
@@ -21,7 +20,6 @@ public sealed class RevertPreview
     private readonly List<KeyRange> _revisionKeys = [];
     private int _leasedKeyBytes;
     private long _examinedKeys;
-    private long _historyBytes;
 
     /// <summary>Begins a preview.</summary>
     /// <param name="command">A command whose target is readable, and whose revision to undo exists.</param>
@@ -51,18 +49,6 @@ public sealed class RevertPreview
 
     /// <summary>For the undo of a whole revision: its keys, or their common prefix if there are many. Otherwise empty.</summary>
     public IReadOnlyList<KeyRange> RevisionKeys => _revisionKeys;
-
-    /// <summary>True if the revision to undo has left more history than the store may keep. History is dropped gradually, so it is only still readable for
-    /// a moment.</summary>
-    public bool ExceedsHistory
-    {
-        get
-        {
-            KvView view = _reader.View;
-            long debtBytes = view.Table<QuotasView>().Items.Sum(quota => quota.DebtBytes);
-            return _command.IsWholeRevision && Conflict is null && _historyBytes > view.Limits.MaxHistoryBytes + debtBytes;
-        }
-    }
 
     /// <summary>What the command would cost; see <see cref="KvLimits.MaxRequestCost"/>.</summary>
     public long Cost { get; private set; }
@@ -116,8 +102,6 @@ public sealed class RevertPreview
         {
             _reader.View.DemandOneOfMany(current.Key);
             Cover(current.Key);
-            _historyBytes += target?.StoredBytes + KvLimits.VersionOverheadBytes ?? 0;
-            _historyBytes += current.IsTombstone ? KvLimits.TombstoneBytes : 0;
         }
 
         Cost += RevertCheck.CostOf(target, current);

@@ -180,9 +180,9 @@ public static class HandshakeRules
             return Refuse(self, HandshakeRefusal.Removed, $"{request.SenderName} (id {senderId}) was removed from cluster {self.Cluster}");
         }
 
-        // An unknown sender with the right cluster id may be a new member that this node has not learned about yet.
+        // An unknown sender with the right cluster id may be a new member that this node has not learned about yet, or not by its name.
         Member? sender = members.Find(senderId);
-        if (senderId.IsNone || senderId == self.Id || (sender is not null && sender.Name != request.SenderName))
+        if (senderId.IsNone || senderId == self.Id || (sender is { IsNameless: false } && sender.Name != request.SenderName))
         {
             return Refuse(self, HandshakeRefusal.Sender, $"cluster {self.Cluster} has no other member {request.SenderName} with the id {request.SenderId}");
         }

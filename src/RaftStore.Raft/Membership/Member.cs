@@ -7,6 +7,9 @@ namespace RaftStore.Raft.Membership;
 /// <param name="ClientAddress">The URL at which clients reach the member; empty if not known yet.</param>
 public sealed record Member(NodeId Id, string Name, string PeerAddress, string ClientAddress)
 {
+    /// <summary>True until a member that etcd's API has added joins. Until then, its peer address stands in for its name.</summary>
+    public bool IsNameless => Name == PeerAddress;
+
     /// <summary>The random id of this member's data directory; 0 until a directory claims the member id. Only one directory may claim a member id, because any
     /// other directory would lack the entries that the member has acknowledged.</summary>
     public ulong Instance { get; init; }

@@ -96,7 +96,7 @@ public enum MembershipStatus
     /// <summary>The configuration already has the maximum number of members, or of read replicas.</summary>
     TooManyMembers,
 
-    /// <summary>The learner has too little memory for the store.</summary>
+    /// <summary>The learner has too little memory for the store, or a full disk.</summary>
     TooSmall,
 }
 

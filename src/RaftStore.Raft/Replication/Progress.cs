@@ -98,6 +98,9 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// its connection broke.</summary>
     public bool IsStalled => _stall.StalledMs >= options.StallTimeoutMs + (_hasReconnectedInStall ? 0 : AwaitedBytes / MinBytesPerMs);
 
+    /// <summary>Like <see cref="IsStalled"/>, but without the benefit of the doubt for a large message.</summary>
+    public bool MayBeStalled => _stall.StalledMs >= options.StallTimeoutMs;
+
     // After HasApplied, entries may be unacknowledged although nothing is in flight. The next write repairs that, but an idle cluster has none.
     private bool LacksAcknowledgement => State == ProgressState.Replicate && MatchIndex < NextIndex - 1 && _stall.StalledMs >= options.MaxElectionTimeoutMs;
 

@@ -207,6 +207,11 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (canHold is null ? MembershipStatus.ChangePending : MembershipStatus.TooSmall, null);
         }
 
+        if (!force && !replicator[learner.Id].Capacity.InLog)
+        {
+            return (MembershipStatus.TooSmall, null);
+        }
+
         NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != replaced), learner.Id];
         return CanCommit(voters) ? (MembershipStatus.Appended, Current.Enter(voters)) : (MembershipStatus.WouldLoseQuorum, null);
     }
@@ -267,10 +272,11 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             }
         }
 
+        string peerAddress = update.PeerAddress ?? member.PeerAddress;
         Member updated = member with
         {
-            Name = update.Name ?? member.Name,
-            PeerAddress = update.PeerAddress ?? member.PeerAddress,
+            Name = update.Name ?? (member.IsNameless ? peerAddress : member.Name),
+            PeerAddress = peerAddress,
             ClientAddress = update.ClientAddress ?? member.ClientAddress,
             Instance = update.Instance ?? member.Instance,
             Placement = update.Placement ?? member.Placement,
@@ -289,6 +295,6 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 
     private bool CanStorePuts(NodeId voter) => CanAppend(voter) && (replicator.Find(voter)?.Capacity ?? state.Capacity).InLog;
 
-    private bool CanAppend(NodeId voter) => voter == state.Id || (replicator.Find(voter) is { IsStalled: false } follower
+    private bool CanAppend(NodeId voter) => voter == state.Id || (replicator.Find(voter) is { MayBeStalled: false } follower
         && replicator.IsResponsive(follower) && !state.Evidence.HasDisconnectedSince(voter, follower.LastContactMs));
 }

@@ -7,7 +7,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Accounts;
 
 /// <summary>Applies an access file, in one change.</summary>
-internal sealed class AccessService(ReplicaHost host, Authorizer permissions, AuthService auth, IssuerKeys keys, ServerSettings settings)
+internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKeys keys, ServerSettings settings)
 {
     /// <summary>Makes the roles, users and issuers equal to those that are wanted, and then fetches the keys of the listed issuers.</summary>
     /// <param name="isDryRun">True to make all checks, but no change.</param>
@@ -16,6 +16,7 @@ internal sealed class AccessService(ReplicaHost host, Authorizer permissions, Au
         ServiceCallContext call, WantedAccess wanted, bool isDryRun, long? revision)
     {
         AccessChange[] changes = [];
+        string[] warnings = [];
         Problem? refused = await auth.ChangeAsync(call, rules =>
         {
             if (revision is not null && revision != rules.Revision)
@@ -25,6 +26,7 @@ internal sealed class AccessService(ReplicaHost host, Authorizer permissions, Au
 
             AuthChangeResult plan = AccessPlan.Of(rules, wanted);
             changes = plan.Change is null ? [] : Describe(rules, plan.Change);
+            warnings = DescribeLocked(rules.Preview(plan.Change?.Puts ?? [], []), wanted);
             return isDryRun && plan.Change is not null ? new AuthChangeResult(null, auth.Check(rules, plan.Change)) : plan;
         });
         if (refused is not null)
@@ -34,12 +36,10 @@ internal sealed class AccessService(ReplicaHost host, Authorizer permissions, Au
 
         if (isDryRun)
         {
-            return (new ApplyAccessResponse(changes, []), null);
+            return (new ApplyAccessResponse(changes, warnings), null);
         }
 
-        IEnumerable<string> locked = wanted.Users.Where(user => permissions.Rules?.FindUser(user.Name)?.Secret == AuthAccount.LockedSecret)
-            .Select(user => $"The user {user.Name} has no password yet. Set one with kvctl user password.");
-        return (new ApplyAccessResponse(changes, [.. locked, .. await RefreshAsync(wanted.Issuers)]), null);
+        return (new ApplyAccessResponse(changes, [.. warnings, .. await RefreshAsync(wanted.Issuers)]), null);
     }
 
     /// <summary>The change is already made, so an issuer that hangs must not make the request time out.</summary>
@@ -60,6 +60,13 @@ internal sealed class AccessService(ReplicaHost host, Authorizer permissions, Au
 
         return warnings;
     }
+
+    private static string[] DescribeLocked(AuthView after, WantedAccess wanted) =>
+    [
+        .. wanted.Users.Where(user => after.FindUser(user.Name)?.Secret == AuthAccount.LockedSecret).Select(user =>
+            $"The user {user.Name} has no password yet. Set one with kvctl user password. For a certificate without a common name, delete the user, "
+            + "and list it without hasPassword."),
+    ];
 
     private static AccessChange[] Describe(AuthView rules, AuthChange change) =>
     [

@@ -14,6 +14,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     public const string Cancelled = "cancelled";
 
     private const string Ok = "ok";
+    private const string Continued = "continued";
 
     /// <summary>The maximum number of keys or ranges per line. If a request needs more lines, every line except the last has the outcome
     /// <c>continued</c>.</summary>
@@ -170,18 +171,17 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
 
     private static string Cut(string text) => text.Length <= MaxTextLength ? text : string.Concat(text.EnumerateRunes().Take(MaxTextLength)) + "…";
 
-    /// <summary>Replaces very long keys with a prefix that covers them.</summary>
+    /// <summary>Widens a range until its bounds are short. A long key becomes a prefix.</summary>
     private static AuditedKeys Cut(AuditedKeys one)
     {
-        ReadOnlyMemory<byte> start = one.Keys.Start;
-        ReadOnlySpan<byte> end = one.Keys.End.GetValueOrDefault().Span;
-        if (Math.Max(start.Length, end.Length) <= MaxFailedKeyBytes)
+        byte[] start = one.Keys.Start[..Math.Min(one.Keys.Start.Length, MaxFailedKeyBytes)].ToArray();
+        ReadOnlyMemory<byte>? end = one.Keys.End;
+        if (end?.Length > MaxFailedKeyBytes)
         {
-            return one;
+            end = KeyRange.Prefix(end.Value[..MaxFailedKeyBytes]).End;
         }
 
-        int commonBytes = Math.Min(start.Span.CommonPrefixLength(end), MaxFailedKeyBytes);
-        return one with { Keys = KeyRange.Prefix(start[..commonBytes].ToArray()) };
+        return one with { Keys = end is null ? KeyRange.From(start) : KeyRange.Between(start, end.Value) };
     }
 
     /// <summary>Records keys that a request accesses or refers to.</summary>
@@ -203,7 +203,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     {
         if (_keys.Count == MaxKeys)
         {
-            Write("continued");
+            Write(Continued);
             _isWritten = false;
         }
 
@@ -213,7 +213,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     private void Write(string outcome, bool mayBeFlood)
     {
         _isWritten = true;
-        AuditedKeys[] keys = outcome == Ok ? [.. _keys] : [.. _keys.Select(Cut)];
+        bool mayHaveWritten = WriteOutcome is not null && WriteOutcome != ProblemType.Forbidden.Name;
+        AuditedKeys[] keys = outcome is Ok or Continued || mayHaveWritten ? [.. _keys] : [.. _keys.Select(Cut)];
         AuditLine line = new(DateTimeOffset.UtcNow, who, from, Cut(action), _about, keys, outcome, Revision, IsOfToken, Succeeded)
         {
             Jwt = Jwt is (string issuer, var subject) ? (Cut(issuer), Cut(subject ?? "")) : null,

@@ -83,8 +83,11 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
             return anonymous;
         }
 
-        AuthAccount? user = UserNamedIn(_names.GetValue(certificate, NamesIn), rules);
-        return user is null ? anonymous : CallerOf(user, anonymous) with { SecretRevision = Credential.NoSecret };
+        CertificateNames names = _names.GetValue(certificate, NamesIn);
+        Caller caller = CallerOf(UserNamedIn(names, rules), anonymous);
+
+        // A DNS name counts only while the user has no password, so a new password must end its requests.
+        return caller.IsAuthenticated && names.CommonName.Length > 0 ? caller with { SecretRevision = Credential.NoSecret } : caller;
     }
 
     /// <summary>Checks a token, with or without the Bearer prefix.</summary>

@@ -97,12 +97,6 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             return (null, new Problem(ProblemType.ConditionFailed, detail) { StoreRevision = preview.Revision });
         }
 
-        if (preview is { ExceedsHistory: true })
-        {
-            string detail = $"Revision {preview.To} is being compacted, because the history has no room for the values that the next one replaced.";
-            return (null, new Problem(ProblemType.Compacted, detail) { StoreRevision = preview.Revision });
-        }
-
         return (preview is null ? null : Describe(preview), problem);
     }
 

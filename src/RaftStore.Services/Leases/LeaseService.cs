@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
 using RaftStore.Node;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;

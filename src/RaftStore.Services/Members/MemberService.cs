@@ -76,10 +76,6 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
         return id.IsNone ? new Problem(ProblemType.MemberNotFound, $"The cluster has no member with the id or name {text}: GET /v1/cluster lists them.") : null;
     }
 
-    /// <summary>True if the member was added with a peer address but no name. A member added without a name uses its peer address as its name until it
-    /// starts.</summary>
-    public static bool IsNameless(Member member) => member.Name == member.PeerAddress;
-
     /// <summary>Handles a request for a new member, which comes from an operator or from the joining node itself.</summary>
     public ValueTask<MemberChangeOutcome> AddOrJoinAsync(ServiceCallContext call, AddMemberRequest request, NodeId replaces, bool force) =>
         MembersJson.Validate(request, out NewMember added) is { } invalid ? ValueTask.FromResult(new MemberChangeOutcome(default, Members, invalid))
@@ -92,7 +88,7 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
     public ValueTask<MemberChangeOutcome> AddAsync(ServiceCallContext call, NewMember added, NodeId replaces, bool force)
     {
         Configuration members = Members;
-        if (added.Instance != 0 && members.Members.FirstOrDefault(member => IsNameless(member) && member.PeerAddress == added.Peer) is { } nameless)
+        if (added.Instance != 0 && members.Members.FirstOrDefault(member => member.IsNameless && member.PeerAddress == added.Peer) is { } nameless)
         {
             return ChangeAsync(call, added.ToUpdate(nameless.Id));
         }

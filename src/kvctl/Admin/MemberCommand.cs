@@ -82,7 +82,7 @@ internal static class MemberCommand
     private static Command CreatePromote()
     {
         TextArgument member = Member();
-        var force = new FlagOption("--force", "Promote it even if it has too little memory for the store.");
+        var force = new FlagOption("--force", "Promote it even if it has too little memory or disk space.");
         var command = new Command("promote", "Promotes a learner that has caught up to a voter.") { member, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {

@@ -76,7 +76,9 @@ internal static class CommandHelp
         {
             IEnumerable<string> required = command.Options.Where(option => option.Required).Select(option => $"{option.Name} {option.HelpName}");
             string[] words = [command.FullName(), .. command.Arguments.Select(Usage), .. required, Options(command).Any() ? "[options]" : ""];
-            yield return string.Join(' ', words).TrimEnd();
+
+            // A program to run takes all later words as its own.
+            yield return string.Join(' ', words).TrimEnd().Replace("[COMMAND…] [options]", "[options] [-- COMMAND…]");
         }
 
         if (command.Subcommands.Count > 0)

@@ -91,6 +91,11 @@ internal static class DelCommand
         }
 
         // The hints come last, because a later batch may push an earlier one out of the history.
+        if (revisions is [var first, ..] && await UndoHint.WarnIfCompactedAsync(session, range, first - 1, cancellationToken))
+        {
+            return code;
+        }
+
         foreach (long revision in revisions.DefaultIfEmpty(result.Revision))
         {
             session.Note(await UndoHint.OfAsync(session, revision, cancellationToken));

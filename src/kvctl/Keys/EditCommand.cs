@@ -1,6 +1,5 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -101,7 +100,8 @@ internal sealed class EditCommand
             if (keepsDraft && File.Exists(draft))
             {
                 session.Note($"your text is kept in {draft}");
-                session.Note($"to compare it with the stored value: kvctl get {TextFormat.ShellWord(name)} | diff - {TextFormat.ShellWord(draft)}");
+                string get = UndoHint.CommandOf(session, $"get {TextFormat.ShellWord(name)}");
+                session.Note($"to compare it with the stored value: {get} | diff - {TextFormat.ShellWord(draft)}");
             }
             else if (Directory.GetParent(draft) is { Exists: true } directory)
             {
@@ -140,7 +140,8 @@ internal sealed class EditCommand
             // The key has ended with its lease, which is a change like any other.
         }
 
-        session.Note($"edit: not applied. The key changed while you edited it; see kvctl history {TextFormat.ShellWord(_key.GetValue(session))}");
+        string history = UndoHint.CommandOf(session, $"history {TextFormat.ShellWord(_key.GetValue(session))}");
+        session.Note($"edit: not applied. The key changed while you edited it; see {history}");
         return ExitCode.ConditionFailed;
     }
 

@@ -6,11 +6,6 @@ namespace RaftStore.Kvctl.Locks;
 /// <summary>Runs a child process as a shell would, and gives it time to clean up before it is killed.</summary>
 internal static partial class ChildProcess
 {
-    /// <summary>If a signal kills a process, the exit code is this number plus the signal number.</summary>
-    private const int SignalExitCodeBase = 128;
-
-    private const int MaxSignal = 64;
-
     /// <summary>The errno for a file that does not exist.</summary>
     private const int NoEntry = 2;
 
@@ -35,7 +30,7 @@ internal static partial class ChildProcess
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Starts a program, and waits for it. If the program must be terminated, its descendants are terminated too.</summary>
+    /// <summary>Starts a program, and waits until it and its descendants have ended, as flock(1) does. Only daemons may outlive it.</summary>
     /// <param name="lossGracePeriod">The time between the loss of the lock and SIGKILL.</param>
     /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM.</param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
@@ -43,8 +38,7 @@ internal static partial class ChildProcess
     /// <inheritdoc cref="Start" path="/exception"/>
     public static async Task<int?> RunAsync(ProcessStartInfo start, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
     {
-        bool wasSignalled = false;
-        List<PosixSignalRegistration> survived = [.. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, Survive))];
+        List<PosixSignalRegistration> survived = [.. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true))];
         try
         {
             string marker = ProcessTree.Mark(start);
@@ -58,19 +52,16 @@ internal static partial class ChildProcess
                 tree.RecordChildren();
             }
 
-            // If the program exited on its own, do not kill its descendants: it may have started a daemon on purpose.
-            bool hasEndedItself = !wasSignalled && !end.IsCancellationRequested && process.ExitCode - SignalExitCodeBase is < 1 or > MaxSignal;
-            return hasEndedItself ? process.ExitCode : await StopAsync(process, tree, lossGracePeriod, lost);
+            while (!end.IsCancellationRequested && tree.IsRunning)
+            {
+                await Task.Delay(ScanPeriod, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            return end.IsCancellationRequested ? await StopAsync(process, tree, lossGracePeriod, lost) : process.ExitCode;
         }
         finally
         {
             survived.ForEach(registration => registration.Dispose());
-        }
-
-        void Survive(PosixSignalContext sent)
-        {
-            sent.Cancel = true;
-            wasSignalled = true;
         }
     }
 
@@ -116,8 +107,20 @@ internal static partial class ChildProcess
         SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
 
         // Path.GetFullPath would remove ".." without following symbolic links.
-        start.FileName = Path.IsPathRooted(file) ? file : Path.Combine(Environment.CurrentDirectory, file);
+        start.FileName = Path.IsPathRooted(file) ? file : Path.Combine(CurrentDirectory(), file);
         return Process.Start(start)!;
+    }
+
+    private static string CurrentDirectory()
+    {
+        try
+        {
+            return Environment.CurrentDirectory;
+        }
+        catch (FileNotFoundException)
+        {
+            throw new Win32Exception(NoEntry);
+        }
     }
 
     [LibraryImport("libc", EntryPoint = "signal")]

@@ -22,8 +22,9 @@ internal static class LockCommand
         (DurationOption ttl, DurationOption wait) = CreateOptions();
         var command = new Command(
             "lock",
-            "Holds a lock while a command runs. Waits for the lock and holds it until COMMAND ends, or until you press Ctrl-C. Returns COMMAND's exit code, or "
-            + "127 if it cannot be run. After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it terminates COMMAND and returns 1. "
+            "Holds a lock while a command runs. Waits for the lock and holds it until COMMAND and its background jobs end, or until you press Ctrl-C. "
+            + "Returns COMMAND's exit code, or 127 if it cannot be run. "
+            + "After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it terminates COMMAND and returns 1. "
             + "COMMAND gets the fencing token in RAFTSTORE_FENCE. Its writes through kvctl are refused once the lock is lost; other "
             + "clients can send the variable as the header RaftStore-Fence. This also protects against a COMMAND that outlives a killed kvctl.")
         {
@@ -36,7 +37,6 @@ internal static class LockCommand
                 throw new UsageException("COMMAND is empty; name a program after --");
             }
 
-            RequireSeparated(session.Parsed, program);
             Array.ForEach(session.Parsed.GetValue(program) ?? [], word => Session.Utf8Bytes("argument of COMMAND", word));
             if (name.GetValue(session) is "list" or "ls" && !session.Parsed.Tokens.Any(token => token.Value == "--"))
             {
@@ -89,18 +89,16 @@ internal static class LockCommand
     }
 
     /// <summary>Without a <c>--</c> before COMMAND, the parser would take some of its arguments for kvctl's own.</summary>
-    private static void RequireSeparated(ParseResult parsed, Argument program)
+    /// <returns>The error, or null. It is also null for any other command.</returns>
+    public static string? FindAmbiguity(ParseResult parsed)
     {
-        if (parsed.GetResult(program)?.Tokens is not [var first, ..] words)
+        if (parsed.CommandResult.Command.Name != "lock" || parsed.GetResult("COMMAND")?.Tokens is not [var first, ..] words)
         {
-            return;
+            return null;
         }
 
         int typedWords = parsed.Tokens.SkipWhile(token => !ReferenceEquals(token, first)).Count();
-        if (typedWords > words.Count)
-        {
-            throw new UsageException($"some arguments after '{first.Value}' could be kvctl's own; write kvctl lock NAME [options] -- COMMAND");
-        }
+        return typedWords > words.Count ? $"some arguments after '{first.Value}' could be kvctl's own; write kvctl lock NAME [options] -- COMMAND" : null;
     }
 
     private static (DurationOption Ttl, DurationOption Wait) CreateOptions() =>

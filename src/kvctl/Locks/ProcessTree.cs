@@ -15,8 +15,8 @@ internal sealed partial class ProcessTree(Process root, string marker)
     /// <summary>The start time protects against reused process ids.</summary>
     private readonly HashSet<(int Id, string Started)> _seen = [];
 
-    /// <summary>True while the program or any of its known descendants is running.</summary>
-    public bool IsRunning => FindRunning().Count > 0;
+    /// <summary>True while the program or any of its known descendants is running. One scan could miss a process that forks and exits.</summary>
+    public bool IsRunning => FindRunning().Count > 0 || FindRunning().Count > 0;
 
     /// <summary>Adds a variable that descendants inherit, so that even one whose parent has exited at once can be found.</summary>
     /// <returns>The variable's name.</returns>
@@ -30,27 +30,20 @@ internal sealed partial class ProcessTree(Process root, string marker)
     /// <summary>Records the descendants that run now.</summary>
     public void RecordChildren() => FindRunning();
 
-    /// <summary>Sends SIGTERM to every process. Windows has no SIGTERM, so the processes are killed there.</summary>
-    public void Terminate()
-    {
-        if (OperatingSystem.IsWindows())
-        {
-            Kill();
-            return;
-        }
+    /// <summary>Sends SIGTERM to every process.</summary>
+    public void Terminate() => FindRunning().ForEach(id => _ = Signal(id, SigTerm));
 
-        FindRunning().ForEach(id => _ = Signal(id, SigTerm));
-    }
-
-    /// <summary>Kills every process (SIGKILL).</summary>
+    /// <summary>Sends SIGKILL to every process, and to those that they fork meanwhile.</summary>
     public void Kill()
     {
-        List<int> running = FindRunning();
-        root.Kill(entireProcessTree: true);
-        if (!OperatingSystem.IsWindows())
+        HashSet<int> killed = [];
+        int before;
+        do
         {
-            running.ForEach(id => _ = Signal(id, SigKill));
+            before = killed.Count;
+            killed.UnionWith(FindRunning().FindAll(id => Signal(id, SigKill) == 0));
         }
+        while (killed.Count > before);
     }
 
     private static ProcessEntry? Read(string directory)
@@ -88,21 +81,22 @@ internal sealed partial class ProcessTree(Process root, string marker)
     {
         lock (_gate)
         {
-            ProcessEntry[] all = OperatingSystem.IsLinux() ? [.. Directory.EnumerateDirectories("/proc").Select(Read).OfType<ProcessEntry>()] : [];
             List<int> running = root.HasExited ? [] : [root.Id];
-            _seen.IntersectWith(all.Select(entry => (entry.Id, entry.Started)));
+            ProcessEntry[] all = OperatingSystem.IsLinux() ? [.. Directory.EnumerateDirectories("/proc").Select(Read).OfType<ProcessEntry>()] : [];
 
-            // A daemon has left kvctl's session.
+            // A daemon has left kvctl's session, and its parent has exited.
             string? session = Array.Find(all, entry => entry.Id == Environment.ProcessId)?.Session;
-            IEnumerable<ProcessEntry> marked = all.Where(entry => entry.Session == session && entry.Id != root.Id && IsMarked(entry.Id));
-            _seen.UnionWith(marked.Select(entry => (entry.Id, entry.Started)));
-            running.AddRange(_seen.Select(seen => seen.Id));
+            running.AddRange(all.Where(entry => entry.Session == session && entry.Id != root.Id)
+                .Where(entry => _seen.Contains((entry.Id, entry.Started)) || IsMarked(entry.Id))
+                .Select(entry => entry.Id));
+            ILookup<int, int> children = all.ToLookup(entry => entry.Parent, entry => entry.Id);
             for (int i = 0; i < running.Count; i++)
             {
-                int parent = running[i];
-                running.AddRange(all.Where(entry => entry.Parent == parent && _seen.Add((entry.Id, entry.Started))).Select(entry => entry.Id));
+                running.AddRange(children[running[i]].Where(id => !running.Contains(id)));
             }
 
+            _seen.Clear();
+            _seen.UnionWith(all.Where(entry => running.Contains(entry.Id)).Select(entry => (entry.Id, entry.Started)));
             return running;
         }
     }

@@ -73,7 +73,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             }
 
             List<KeyValue> copies = await ReadAsync(target, changes.ConvertAll(change => change.Kv!.Key), cancellationToken);
-            if (copies.Count(copy => copy.Lease != 0) < changes.Count)
+            if (copies.Exists(copy => copy.Lease == 0))
             {
                 return true;
             }

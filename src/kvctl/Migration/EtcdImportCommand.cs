@@ -66,6 +66,11 @@ internal static class EtcdImportCommand
             await CopyAccountsAsync(session, accounts, abort.Token);
             List<ComparedKey> different = await import.CompareAsync(feed, abort.Token);
             bool isWrittenTo = await import.IsWrittenToAsync(feed, abort.Token);
+            if (!isWrittenTo)
+            {
+                await leases.RevokeEndedAsync(abort.Token);
+            }
+
             return Report(session, new(import.Copied, leases.Count, feed.Seen, different.Count, isWrittenTo, accounts?.Output), different, options.IsOnce);
         }
         catch (EtcdException e)
@@ -132,12 +137,13 @@ internal static class EtcdImportCommand
 
         if (result.StillWritten)
         {
-            session.Note("something still writes to etcd, and its latest changes are not copied. Stop it, and run the same command again");
+            session.Note("something still writes to etcd, and its latest changes are not copied. Stop it, and run the same command again, with --delete");
         }
 
         string verdict = result switch
         {
             { Different: > 0 } => $"{TextFormat.Count(different.Count, "key")} differ. Does something still write to one of them?",
+            { StillWritten: true } => "etcd has changed since",
             { Accounts.Outdated: true } => "the keys are equal, but users or roles changed in etcd after they were copied. See the warnings above",
             { Accounts.Problems.Count: > 0 } => "the keys of both stores are equal, but not their users and roles. See the warnings above",
             _ => "both stores are equal",

@@ -43,14 +43,14 @@ internal static class ExportCommand
             KeyRange range = KeyRange.Prefix(common);
             HashSet<ByteSequence>? claims = null;
             IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, options, cancellationToken);
-            await foreach ((StoreEntry item, long revision) in pages.SelectMany(page => page.Entries, (page, item) => (item, page.Revision)))
+            await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
                 // An import would make a lock's key permanent. That would take the lock from its holder, and block etcd's clients for ever. The same
                 // goes for the key of an election's leader, which is the one that has a claim of its lease below it.
                 if (item.Lease != 0)
                 {
-                    claims ??= await ListClaimsAsync(session, range, options.Revision ?? revision, cancellationToken);
-                    if (claims.Contains(item.Key) || claims.Contains(LockClaim.KeyOf(item.Key.Span, item.Lease)))
+                    claims ??= await ListClaimsAsync(session, range, options.Revision, cancellationToken);
+                    if (LockClaim.IsClaim(item.Key.Span, item.Lease) || claims.Contains(LockClaim.KeyOf(item.Key.Span, item.Lease)))
                     {
                         locks++;
                         continue;
@@ -81,7 +81,7 @@ internal static class ExportCommand
         return command;
     }
 
-    private static async Task<HashSet<ByteSequence>> ListClaimsAsync(Session session, KeyRange range, long revision, CancellationToken cancellationToken)
+    private static async Task<HashSet<ByteSequence>> ListClaimsAsync(Session session, KeyRange range, long? revision, CancellationToken cancellationToken)
     {
         ListOptions options = new() { Consistency = session.Consistency, Revision = revision, KeysOnly = true };
         return await session.Client.ListPagesAsync(range, options, cancellationToken)

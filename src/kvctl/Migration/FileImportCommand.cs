@@ -90,17 +90,19 @@ internal static class FileImportCommand
 
                 writer.Advance(batch.Count);
             }
-
-            if (before is not null)
-            {
-                await UndoHint.WarnIfCompactedAsync(session, KeyRange.Prefix(prefix), before.Value, cancellationToken);
-            }
         }
         catch (Exception e) when (!plan.IsAtomic && e is RaftStoreException or OperationCanceledException or UsageException)
         {
             string advice = e is RaftStoreException { IsTransient: false } or UsageException ? "correct it, and then run" : "run";
             session.Note($"stopped after {writer.Progress}, for the following reason; {advice} the same command again to import the rest");
             throw;
+        }
+        finally
+        {
+            if (before is not null)
+            {
+                await UndoHint.WarnIfCompactedAsync(session, KeyRange.Prefix(prefix), before.Value, cancellationToken);
+            }
         }
 
         return (true, revision);

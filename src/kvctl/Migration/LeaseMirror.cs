@@ -18,6 +18,7 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
     private const int RenewalShare = 3;
 
     private readonly ConcurrentDictionary<long, MirroredLease> _copies = [];
+    private readonly ConcurrentBag<long> _everCopied = [];
 
     public int Count => _copies.Count;
 
@@ -46,6 +47,7 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
         }
 
         _copies[id] = new MirroredLease(original.GrantedTtl, RenewedMs: 0);
+        _everCopied.Add(id);
         return id;
     }
 
@@ -56,8 +58,7 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
         while (!cancellationToken.IsCancellationRequested)
         {
             List<long> known = [.. _copies.Keys];
-            LeaseLeasesResponse all = await source.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken);
-            HashSet<long> originals = [.. (all.Leases ?? []).Select(lease => lease.Id)];
+            HashSet<long> originals = await ListAsync(source, cancellationToken);
             foreach (long ended in known.Where(id => !originals.Contains(id)))
             {
                 _copies.TryRemove(ended, out _);
@@ -78,6 +79,31 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
 
             await Task.Delay(RenewalPeriod, cancellationToken);
         }
+    }
+
+    /// <summary>Revokes the copies of leases that have ended, or their holders could go on renewing them without their keys. Call this once all changes are
+    /// copied, because a key may have moved to another lease.</summary>
+    public async Task RevokeEndedAsync(CancellationToken cancellationToken)
+    {
+        HashSet<long> ended = [.. _everCopied];
+        ended.ExceptWith(await ListAsync(source, cancellationToken));
+        foreach (long id in ended)
+        {
+            try
+            {
+                await target.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = id }, cancellationToken);
+            }
+            catch (EtcdException e) when (e.Code == StatusCode.NotFound)
+            {
+                // The copy has expired.
+            }
+        }
+    }
+
+    private static async Task<HashSet<long>> ListAsync(EtcdClient store, CancellationToken cancellationToken)
+    {
+        LeaseLeasesResponse all = await store.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken);
+        return [.. (all.Leases ?? []).Select(lease => lease.Id)];
     }
 
     private async Task<bool> RenewAsync(

@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>Says how to take back a write that was just made.</summary>
 internal static class UndoHint
 {
-    private static readonly string[] ClusterOptions = ["--context", "--endpoints"];
+    private static readonly string[] ClusterOptions = ["--context", "--endpoints", "--cacert", "--cert", "--key", "--token-file"];
 
     /// <summary>The command, and what its preview says that it cannot do. Never fails, because the write has succeeded.</summary>
     public static async Task<string> OfAsync(Session session, long revision, CancellationToken cancellationToken)
@@ -26,6 +26,10 @@ internal static class UndoHint
         {
             return BackupHintOf(session, "PREFIX", revision - 1);
         }
+        catch (RaftStoreException e) when (e.Status == 403)
+        {
+            return $"as a user who may also read the keys, {hint}";
+        }
         catch (RaftStoreException e) when (e.Status == 413)
         {
             return $"after raising the setting requestCostMax, {hint}";
@@ -37,7 +41,8 @@ internal static class UndoHint
     }
 
     /// <summary>Warns if a write of several revisions has pushed the revision before it out of the history. Never fails.</summary>
-    public static async Task WarnIfCompactedAsync(Session session, KeyRange range, long revision, CancellationToken cancellationToken)
+    /// <returns>True if it has warned.</returns>
+    public static async Task<bool> WarnIfCompactedAsync(Session session, KeyRange range, long revision, CancellationToken cancellationToken)
     {
         try
         {
@@ -47,11 +52,14 @@ internal static class UndoHint
         {
             string keys = TextFormat.ShellWord(range.Start.ToString()) + (range.IsOneKey ? " --exact" : "");
             session.Note($"warning: {BackupHintOf(session, keys, revision)}");
+            return true;
         }
         catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
         {
             // The write has succeeded all the same.
         }
+
+        return false;
     }
 
     /// <summary>A command line for this session's cluster. In another cluster, the same revision would be somebody else's change.</summary>

@@ -115,6 +115,7 @@ public sealed class DefaultSerializerTests(Stores stores) : IDisposable
 
         Assert.Contains("[GenerateSerializer]", failure.Message);
         await Assert.ThrowsAsync<OrleansException>(() => RoundTripAsync((new Delivery(DateTime.UtcNow), state.State)));
+        await Assert.ThrowsAsync<OrleansException>(() => RoundTripAsync(new Rack { Height = 4 }));
         Assert.Null(await stores.ForSilos.GetAsync(Key));
     }
 
@@ -160,8 +161,13 @@ public sealed class DefaultSerializerTests(Stores stores) : IDisposable
 }
 
 [GenerateSerializer]
+[SuppressMessage("Usage", "ORLEANS0004", Justification = "The field holds no state.")]
 public sealed class MarkedProduct
 {
+    private int _looks;
+
+    public bool IsPopular => ++_looks > 100;
+
     [Id(0)]
     public int Stock { get; set; } = 10;
 
@@ -200,6 +206,7 @@ public sealed class NextProduct
 public sealed class HalfMarkedProduct
 {
     [Id(0)]
+    [Newtonsoft.Json.JsonIgnore]
     private int _sold;
 
     public int Stock { get; set; } = 10;
@@ -275,6 +282,14 @@ public sealed record Pallet
     public string? Name { get; set; }
 
     public int Stock { get; }
+}
+
+[GenerateSerializer]
+[SuppressMessage("Naming", "CA1710", Justification = "Applications name their state as they like.")]
+public sealed class Rack : System.Collections.ObjectModel.ObservableCollection<int>
+{
+    [Id(0)]
+    public int Height { get; set; }
 }
 
 public abstract class UnmarkedBase;

@@ -73,7 +73,9 @@ public sealed class AccessFileTests : IAsyncLifetime
     [Fact]
     public async Task User_WhosePasswordIsNotSetYet_IsListedWithoutOneButExportedAsApplied()
     {
-        await ExpectAsync(0, "has no password yet", "auth", "apply", Write("""{"users":[{"name":"ada","roles":[],"hasPassword":true}]}"""));
+        string file = Write("""{"users":[{"name":"ada","roles":[],"hasPassword":true}]}""");
+        await ExpectAsync(0, "has no password yet", "auth", "apply", file, "--dry-run");
+        await ExpectAsync(0, "has no password yet", "auth", "apply", file);
 
         Assert.Matches(@"ada[ -]+no", await ExpectAsync(0, "", "user", "list"));
         Assert.True((bool)JsonNode.Parse(await ExpectAsync(0, "", "auth", "export"))!["users"]![0]!["hasPassword"]!);

@@ -97,11 +97,24 @@ public sealed class ClientTlsTests : IDisposable
         Assert.Equal(HttpStatusCode.Unauthorized, await PutAsync("", "*.shop"));
         Assert.Equal(HttpStatusCode.Unauthorized, await PutAsync("CN=stranger", "web.shop"));
 
+        // A password shuts such a certificate out, also from what it has open.
+        using X509Certificate2 web = _ca.IssueWithSubject("", ["web.shop"]);
+        using HttpClient watcher = ClientOf(web);
+        using StreamReader watch = new(await watcher.GetStreamAsync(new Uri(anonymous.BaseAddress!, "/v1/watch?prefix=ada/")));
+        await accounts.AsRootAsync("PUT /v1/auth/users/web.shop", """{"password":"a new one"}""");
+        await accounts.AsRootAsync("PUT /v1/kv/ada/k", "v");
+        Assert.DoesNotContain("put", await watch.ReadToEndAsync().WaitAsync(Eventually.Deadline));
+
+        HttpClient ClientOf(X509Certificate2 certificate)
+        {
+            var context = SslStreamCertificateContext.Create(certificate, additionalCertificates: null, offline: true);
+            return new HttpClient(new SocketsHttpHandler { SslOptions = { CertificateChainPolicy = _ca.Policy, ClientCertificateContext = context } });
+        }
+
         async Task<HttpStatusCode> PutAsync(string subject, params string[] hosts)
         {
             using X509Certificate2 certificate = _ca.IssueWithSubject(subject, hosts);
-            var context = SslStreamCertificateContext.Create(certificate, additionalCertificates: null, offline: true);
-            using HttpClient client = new(new SocketsHttpHandler { SslOptions = { CertificateChainPolicy = _ca.Policy, ClientCertificateContext = context } });
+            using HttpClient client = ClientOf(certificate);
             using HttpResponseMessage response = await client.PutAsync(new Uri(anonymous.BaseAddress!, "/v1/kv/ada/k"), content: null);
             return response.StatusCode;
         }

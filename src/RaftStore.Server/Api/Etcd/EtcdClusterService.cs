@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Settings;
 using RaftStore.Etcd;
 using RaftStore.Raft.Membership;
 using RaftStore.Services.Members;
@@ -83,7 +82,7 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
     private EtcdMember ToMessage(Configuration configuration, Member member) => new()
     {
         Id = member.Id.Value,
-        Name = MemberService.IsNameless(member) ? null : member.Name,
+        Name = member.IsNameless ? null : member.Name,
         PeerUrls = [(settings.PeerTls is null ? "http://" : "https://") + member.PeerAddress],
         ClientUrls = member.ClientAddress.Length > 0 ? [member.ClientAddress] : null,
         IsLearner = configuration.IsLearner(member.Id) && (!member.AutoPromote || member.IsSpare),

@@ -2,7 +2,6 @@ using System.Runtime.ExceptionServices;
 using Grpc.Core;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
-using RaftStore.Kv.Auth;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Leases;

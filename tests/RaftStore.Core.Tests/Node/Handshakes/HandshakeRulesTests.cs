@@ -32,6 +32,15 @@ public sealed class HandshakeRulesTests
         HandshakeRules.CheckResponse(response, request);
     }
 
+    [Fact]
+    public void Request_FromAMemberThatWasNamedWhileThisNodeWasDown_IsAccepted()
+    {
+        Configuration outdated = new([new Member(N1, "a:1", "a:1", ""), Members.Find(N2)!]);
+        HandshakeRequest request = HandshakeRules.CreateRequest(One, Members.Find(N2)!, PeerChannel.Control);
+
+        Assert.Equal(HandshakeRefusal.None, HandshakeRules.Respond(request, Two, outdated).Refusal);
+    }
+
     public static TheoryData<string, string> Misfits => new()
     {
         { nameof(HandshakeRefusal.Cluster), "cluster" },

@@ -72,15 +72,18 @@ public sealed class AdminRouterTests
 
     // etcd's API names a new member after its address.
     [Fact]
-    public void Addition_WithALongNameThroughAFollower_IsDone()
+    public void Addition_NamelessWithALongAddress_IsDoneThroughAFollowerAndStaysNameless()
     {
         const string Address = "etcd-3.etcd-headless.my-production-namespace.svc.cluster.local:2380";
         TestCluster cluster = new(3);
         cluster.RunUntilLeader();
 
         LearnerAddition addition = Newcomer with { Name = Address, PeerAddress = Address };
+        AdminOutcome added = cluster.Await(cluster.Followers[0].Replica.ChangeMembershipAsync(addition, cluster.NowMs + TimeoutMs));
+        Assert.Equal(AdminResult.Done, added.Result);
 
-        Assert.Equal(AdminResult.Done, cluster.Await(cluster.Followers[0].Replica.ChangeMembershipAsync(addition, cluster.NowMs + TimeoutMs)).Result);
+        cluster.Await(cluster.Leader.Replica.ChangeMembershipAsync(new MemberUpdate(added.Member, "other:1", null, null), cluster.NowMs + TimeoutMs));
+        Assert.Equal("other:1", cluster.Leader.Status.Configuration.Find(added.Member)!.Name);
     }
 
     [Fact]
@@ -92,7 +95,7 @@ public sealed class AdminRouterTests
         cluster.Followers[0].IsDiskStalled = true;
         for (int second = 0; second < 7; second++)
         {
-            cluster.Commit(leader, "a", "1");
+            cluster.Commit(leader, "a", new string('v', 100_000));
             cluster.Run(1000);
         }
 

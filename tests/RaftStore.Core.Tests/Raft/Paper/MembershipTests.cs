@@ -268,6 +268,16 @@ public sealed class MembershipTests
     }
 
     [Fact]
+    public void Promotion_LearnersDiskIsFull_IsRefused()
+    {
+        Driver leader = WithLearner();
+        leader.KeepUp(1500, 2, 3, 4);
+        leader.Step(new HeartbeatResponse(N4, leader.Id, leader.Raft.Term, 1, leader.NowMs, 0) { Capacity = new Capacity(InLog: false, InMemory: true) });
+
+        Assert.Equal(MembershipStatus.TooSmall, leader.Change(new LearnerPromotion(N4)).Status);
+    }
+
+    [Fact]
     public void Removal_OneOfTwo_RefusedUnlessForced()
     {
         Driver leader = new Driver(2).Elected();

@@ -153,6 +153,18 @@ public sealed class RaftStoreCacheTests(SingleNode node) : CacheContractTests
     }
 
     [Fact]
+    public async Task Set_TooLarge_DoesNotReplaceAWaitingRemoval()
+    {
+        byte[] tooLarge = new byte[1_700_000];
+        Task earlier = Task.WhenAll(Cache.SetAsync("k", [1]), Cache.RemoveAsync("k"));
+
+        await Assert.ThrowsAsync<ArgumentException>(() => Cache.SetAsync("k", tooLarge));
+
+        await earlier;
+        Assert.Null(await Cache.GetAsync("k"));
+    }
+
+    [Fact]
     public async Task ReadOnlyStore_RefusesAWrite_AndServesTheOldEntryUntilItsDeadline()
     {
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(1);

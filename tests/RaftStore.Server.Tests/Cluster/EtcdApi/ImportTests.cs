@@ -150,7 +150,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
     }
 
     [Fact]
-    public async Task Import_InterruptedWhileLeasesEnd_DoesNotTakeThatForAWriter()
+    public async Task Import_InterruptedWhileLeasesEnd_EndsTheirCopiesAndReportsNoWriter()
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
@@ -165,6 +165,8 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
 
         using Process import = await StartFollowingAsync(from.Nodes[0].ClientAddress, to.Nodes[0].ClientAddress);
 
+        long first = leases.Dequeue();
+        await source.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = first });
         Signals.Send(import.Id, Signals.Terminate);
         while (!import.HasExited && leases.TryDequeue(out long lease))
         {
@@ -175,6 +177,8 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
         string printed = await import.StandardError.ReadToEndAsync();
         await import.WaitForExitAsync();
         Assert.True(import.ExitCode == 0, printed);
+        using EtcdCaller target = new(to.Nodes[0].ClientUrl);
+        Assert.Equal(-1, (await target.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = first })).Ttl);
     }
 
     private static async Task AddRoleAsync(EtcdCaller store, string name, params Permission[] permissions)

@@ -66,13 +66,15 @@ public sealed class UndoTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Delete_LargerThanTheHistoryBehindManyOlderChanges_PromisesNoUndo()
+    public async Task Delete_InBatchesThatExceedTheHistory_NamesOneRevertFromABackup()
     {
         await OkAsync("settings set quotaBytes=16MiB");
-        await Concurrently.RunAsync(300, _ => Enumerable.Range(0, 100).Aggregate(_client.Txn(), (txn, i) => txn.Put($"t/{i}", "v")).CommitAsync());
-        await Concurrently.RunAsync(6, i => _client.PutAsync($"u/{i}", new byte[1_000_000]));
+        await Concurrently.RunAsync(12, i => _client.PutAsync($"u/{i}", new byte[500_000]));
+        await OkAsync("settings set requestCostMax=4");
 
-        (await RunAsync("del --prefix u/")).AssertReports(0, "only a backup can undo it");
+        Shell.Ran ran = await RunAsync("del --prefix u/");
+
+        Assert.Equal("kvctl revert u/ --to 13 --from-backup", Assert.Single(Regex.Matches(ran.Error, "kvctl undo|kvctl revert.*backup")).Value);
     }
 
     [Fact]

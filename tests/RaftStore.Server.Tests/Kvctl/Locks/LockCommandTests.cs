@@ -108,6 +108,20 @@ public sealed class LockCommandTests
     }
 
     [Fact]
+    public async Task Lock_CommandLeavesProcessesBehind_WaitsForAllButDaemons()
+    {
+        using var server = new ScriptedServer(Granted);
+        using TempDirectory directory = new();
+        string daemon = $"setsid sh -c 'while [ -d {directory.FullName} ]; do sleep 1; done' &";
+        string worker = $"(sleep 1; touch {directory.PathOf("done")}) &";
+
+        Shell.Ran ran = await RunAsync(server, "lock", "job", "--ttl", "1h", "--", "sh", "-c", $"{daemon} {worker} exit 7").WaitAsync(Eventually.Deadline);
+
+        Assert.Equal(7, ran.Code);
+        Assert.True(File.Exists(directory.PathOf("done")));
+    }
+
+    [Fact]
     public async Task Lock_RemovedSinceTheLastRenewal_ExitsWith1()
     {
         using var server = new ScriptedServer(request => request.Target.StartsWith("/v1/locks") ? Granted : Reply.Problem(404, "lease-not-found", null));
@@ -118,6 +132,7 @@ public sealed class LockCommandTests
     [Theory]
     [InlineData("echo git checkout -- file", 2, "-- COMMAND")]
     [InlineData("echo --timeout 5s", 2, "-- COMMAND")]
+    [InlineData("df -h", 2, "-- COMMAND")]
     [InlineData("/usr", 127, "Is a directory")]
     public async Task Lock_CommandThatCannotRunAsTyped_IsRefused(string command, int code, string said)
     {

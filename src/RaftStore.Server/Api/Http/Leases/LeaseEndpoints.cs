@@ -1,7 +1,6 @@
 using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Auth;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Leases;
 
