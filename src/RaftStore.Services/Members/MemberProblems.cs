@@ -31,9 +31,9 @@ internal static class MemberProblems
             AdminResult.NotCaughtUp => Conflict(
                 $"{who} does not respond or is too far behind. Wait until GET /v1/cluster shows that it has caught up."),
             AdminResult.TooSmall => Conflict(
-                $"{who} has too little memory for the store, or its disk is full. Raise its --max-memory, free some space, or run kvctl member promote --force."),
+                $"{who} has too little memory (--max-memory) or disk space. Give it more, or run kvctl member promote --force."),
             AdminResult.WouldLoseQuorum => Conflict(
-                $"Without {who}, too few voters would respond and have disk space, or only one of two would be left. ?force=true removes it anyway."),
+                $"Without {who}, too few voters could store a write, or only one of two would be left. ?force=true removes it anyway."),
             AdminResult.NoVoterLeft => Conflict($"{who} is the only voter, and a cluster needs at least one."),
             AdminResult.TooManyMembers => Conflict(
                 $"A cluster can have at most {ConfigurationCodec.MaxMembers} members, and {Configuration.MaxReadReplicas} read replicas. Remove one first."),

@@ -58,9 +58,10 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         await copying;
     }
 
-    /// <summary>Whether clients still write to the source store. The leases of stopped clients expire, so the deletion of a leased key does not count, and is
-    /// copied.</summary>
-    public async Task<bool> IsWrittenToAsync(ChangeFeed feed, CancellationToken cancellationToken)
+    /// <summary>Checks that the source store is idle, and copies the end of its leases. Those of stopped clients expire, so the deletion of a leased key is no
+    /// sign of a writer.</summary>
+    /// <returns>False if clients still write to the source store.</returns>
+    public async Task<bool> TryFinishAsync(ChangeFeed feed, CancellationToken cancellationToken)
     {
         await Task.Delay(QuietTime, cancellationToken);
         feed.Merge();
@@ -69,19 +70,20 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             List<Event> changes = feed.Take(MaxBatchKeys);
             if (changes.Exists(change => change.Type != EventType.Delete))
             {
-                return true;
+                return false;
             }
 
             List<KeyValue> copies = await ReadAsync(target, changes.ConvertAll(change => change.Kv!.Key), cancellationToken);
             if (copies.Exists(copy => copy.Lease == 0))
             {
-                return true;
+                return false;
             }
 
             await WriteAsync(changes, cancellationToken);
         }
 
-        return false;
+        await leases.RevokeEndedAsync(cancellationToken);
+        return true;
     }
 
     /// <summary>Copies changes until cancellation.</summary>

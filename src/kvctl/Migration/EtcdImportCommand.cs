@@ -65,12 +65,7 @@ internal static class EtcdImportCommand
             using PosixSignalRegistration again = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => abort.Cancel());
             await CopyAccountsAsync(session, accounts, abort.Token);
             List<ComparedKey> different = await import.CompareAsync(feed, abort.Token);
-            bool isWrittenTo = await import.IsWrittenToAsync(feed, abort.Token);
-            if (!isWrittenTo)
-            {
-                await leases.RevokeEndedAsync(abort.Token);
-            }
-
+            bool isWrittenTo = !await import.TryFinishAsync(feed, abort.Token);
             return Report(session, new(import.Copied, leases.Count, feed.Seen, different.Count, isWrittenTo, accounts?.Output), different, options.IsOnce);
         }
         catch (EtcdException e)

@@ -8,6 +8,26 @@ namespace RaftStore.Cluster.Tests;
 public sealed class MembershipTests
 {
     [Fact]
+    public async Task Voter_DownWhileANamelessMemberJoined_FormsAMajorityWithIt()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
+        TestNode first = cluster.Nodes[0];
+        TestNode absent = cluster.Nodes[2];
+        using TestNode joiner = new(cluster, "n4") { Joins = first.ClientAddress };
+        await absent.Http.ExpectOkAsync(HttpMethod.Post, "/v3/cluster/member/add", $$"""{"peerURLs":["http://{{joiner.PeerAddress}}"]}""");
+        await absent.StopAsync();
+        joiner.Start();
+        await cluster.HoldsAsync("n4 has a vote", async () => await cluster.RoleOfAsync("n4") == "voter");
+        await cluster.RemoveAsync(cluster.Nodes[1]);
+
+        first.Kill();
+        absent.Start();
+
+        await cluster.PutAsync(absent, "k", "v");
+        Assert.Equal("voter", await cluster.RoleOfAsync("n4"));
+    }
+
+    [Fact]
     public async Task Cluster_GrownReplacedAndShrunkUnderLoad_LosesNothing()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);

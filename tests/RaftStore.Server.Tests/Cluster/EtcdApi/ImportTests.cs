@@ -171,7 +171,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
         while (!import.HasExited && leases.TryDequeue(out long lease))
         {
             await source.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = lease });
-            await Task.Delay(500);
+            await Eventually.PassAsync(TimeSpan.FromMilliseconds(500));
         }
 
         string printed = await import.StandardError.ReadToEndAsync();
