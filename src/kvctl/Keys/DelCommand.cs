@@ -79,29 +79,41 @@ internal static class DelCommand
         }
 
         List<long> revisions = [];
-        DeleteResult result = await DeletePrefixAsync(session, range.Start.ToArray(), (deleted, revision) =>
+        try
         {
-            revisions.Add(revision);
-            session.Note($"deleted {TextFormat.Count(deleted, "key")} so far, up to revision {revision}");
-        }, cancellationToken);
-        int code = Report(session, result);
-        if (code != ExitCode.Ok)
+            DeleteResult result = await DeletePrefixAsync(session, range.Start.ToArray(), (deleted, revision) =>
+            {
+                revisions.Add(revision);
+                session.Note($"deleted {TextFormat.Count(deleted, "key")} so far");
+            }, cancellationToken);
+            if (result.Deleted > 0 && revisions.Count == 0)
+            {
+                revisions.Add(result.Revision);
+            }
+
+            return Report(session, result);
+        }
+        finally
         {
-            return code;
+            // The hints come last, because a later batch may push an earlier one out of the history.
+            await NoteUndoAsync(session, range, revisions, cancellationToken);
+        }
+    }
+
+    private static async Task NoteUndoAsync(Session session, KeyRange range, List<long> revisions, CancellationToken cancellationToken)
+    {
+        if (revisions.Count > 1 && await UndoHint.WarnIfCompactedAsync(session, range, revisions[0] - 1, cancellationToken))
+        {
+            return;
         }
 
-        // The hints come last, because a later batch may push an earlier one out of the history.
-        if (revisions is [var first, ..] && await UndoHint.WarnIfCompactedAsync(session, range, first - 1, cancellationToken))
+        // After an outage, the previews must not each wait for a timeout.
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        limit.CancelAfter(session.Timeout);
+        foreach (long revision in revisions)
         {
-            return code;
+            session.Note(await UndoHint.OfAsync(session, revision, limit.Token));
         }
-
-        foreach (long revision in revisions.DefaultIfEmpty(result.Revision))
-        {
-            session.Note(await UndoHint.OfAsync(session, revision, cancellationToken));
-        }
-
-        return code;
     }
 
     private static int Report(Session session, DeleteResult result)

@@ -31,12 +31,14 @@ internal static partial class ChildProcess
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Starts a program, and waits until it and its descendants have ended, as flock(1) does. Only daemons may outlive it.</summary>
+    /// <param name="note">Tells the user what the wait is for.</param>
     /// <param name="lossGracePeriod">The time between the loss of the lock and SIGKILL.</param>
     /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM.</param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
     /// <returns>The exit code; null if the process was terminated because the lock was lost.</returns>
     /// <inheritdoc cref="Start" path="/exception"/>
-    public static async Task<int?> RunAsync(ProcessStartInfo start, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
+    public static async Task<int?> RunAsync(
+        ProcessStartInfo start, Action<string> note, TimeSpan lossGracePeriod, CancellationToken interrupted, CancellationToken lost)
     {
         List<PosixSignalRegistration> survived = [.. SurvivedSignals.Select(signal => PosixSignalRegistration.Create(signal, sent => sent.Cancel = true))];
         try
@@ -52,8 +54,13 @@ internal static partial class ChildProcess
                 tree.RecordChildren();
             }
 
-            while (!end.IsCancellationRequested && tree.IsRunning)
+            for (int scans = 0; !end.IsCancellationRequested && tree.IsRunning; scans++)
             {
+                if (scans == 1)
+                {
+                    note("the command has ended, but its background jobs keep the lock. Start a daemon with setsid");
+                }
+
                 await Task.Delay(ScanPeriod, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 

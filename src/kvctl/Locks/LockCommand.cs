@@ -162,7 +162,7 @@ internal static class LockCommand
             ProcessStartInfo start = new(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } };
 
             // The client reports the loss 5 % of the TTL before the lease can expire. The command must be gone by then.
-            int? code = await ChildProcess.RunAsync(start, lossGracePeriod: ttl * 0.04, interrupted: cancellationToken, held.Lost);
+            int? code = await ChildProcess.RunAsync(start, session.Note, lossGracePeriod: ttl * 0.04, interrupted: cancellationToken, held.Lost);
             return code is null || await WasRemovedAsync(session, held) ? Lost(session) : code.Value;
         }
         catch (Win32Exception exception)

@@ -157,7 +157,7 @@ public sealed class ChartTests : IAsyncDisposable
             {Guide(Login, block: 2).Replace("kubectl logs web", "")}
             """);
 
-        Assert.Matches(@"\b2\s*$", _kubernetes.Kubelet.LogOf("web"));
+        Assert.Contains("revision 2, version 1", _kubernetes.Kubelet.LogOf("web"));
         Assert.Equal("200 403 401", $"{await PutAsync("web", "shop/k")} {await PutAsync("web", "other")} {await PutAsync("default", "shop/k")}");
         await _kubernetes.RunAsync("echo 'access: {prune: true, users: [], kubernetes: {rules: []}}' >less.yaml");
         await UpgradeAsync("replicas=3 -f less.yaml");

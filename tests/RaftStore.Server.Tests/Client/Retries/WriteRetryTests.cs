@@ -69,13 +69,15 @@ public sealed class WriteRetryTests
         using var other = new ScriptedServer(Reply.Json(200, Written));
         using RaftStoreClient client = Clients.Hasty(timeout, server.Endpoint, other.Endpoint);
 
-        RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
+        Exception? thrown = await Record.ExceptionAsync(() => RunAsync(client, write));
 
+        // On a busy machine, the client may give up the first node before it has sent anything, and succeed at the other.
         if (server.Requests.Count == 0)
         {
             return false;
         }
 
+        RaftStoreException failure = Assert.IsType<RaftStoreException>(thrown);
         Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
         Assert.Contains("not respond in time", failure.Message);
         Assert.Single(server.Requests);

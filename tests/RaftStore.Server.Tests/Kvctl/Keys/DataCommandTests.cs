@@ -243,6 +243,7 @@ public sealed class DataCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/");
 
         ran.AssertReports(5, "stopped after 7000 keys");
+        Assert.Contains("kvctl undo 10", ran.Error);
         Assert.Contains("outcome unknown", ran.Error);
     }
 

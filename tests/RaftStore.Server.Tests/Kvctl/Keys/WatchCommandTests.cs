@@ -31,11 +31,14 @@ public sealed class WatchCommandTests
             ? Reply.Json(200, """{"revision":4,"count":0,"more":false,"items":[]}""")
             : Reply.Binary(Encoding.UTF8.GetBytes(Events.ReplaceLineEndings("\n"))));
 
-        Shell.Ran ran = await Shell.RunAsync(server, "watch", "--prefix", "", "--from-revision", "5", "-o", format);
+        Shell.Ran ran = await Shell.RunAsync(server, "watch", "--prefix", "a", "--from-revision", "5", "-o", format);
 
         ran.AssertExit(2, printed);
         Assert.Contains("watch from revision 9", ran.Error);
-        Assert.Equal("/v1/watch?progress=3s&from_revision=5", server.Requests[^1].Target);
+        Assert.EndsWith("progress=3s&from_revision=5", server.Requests[^1].Target);
+
+        // The user may have no permission beyond the prefix.
+        Assert.All(server.Requests, request => Assert.Contains("prefix=a", request.Target));
     }
 
     [Theory]

@@ -96,7 +96,7 @@ public sealed class LockCommandTests
         await ProgramResult.RunAsync(new ProcessStartInfo("mkfifo", [pipe]));
         using CancellationTokenSource lost = new();
         ProcessStartInfo script = new("sh", ["-c", $"exec >{pipe}; {job}"]);
-        Task<int?> running = ChildProcess.RunAsync(script, lossGracePeriod: TimeSpan.Zero, CancellationToken.None, lost.Token);
+        Task<int?> running = ChildProcess.RunAsync(script, note: _ => { }, lossGracePeriod: TimeSpan.Zero, CancellationToken.None, lost.Token);
         using StreamReader output = new(pipe);
         Assert.Equal("begun", await output.ReadLineAsync());
 
