@@ -80,22 +80,22 @@ Native        default  anyone  need_native test_clusters
 Extended      default  anyone  need_native need_extended_tools test_extended
 Backups       default  anyone  need_s3 test_suite
 Cells         default  anyone  test_suite
-Costs         named    anyone  need_native test_suite
 Dashboard     default  anyone  need_chromium test_suite
 Differential  default  anyone  need_etcd test_suite
 Failover      default  anyone  need_etcd test_suite
-Fleet         named    anyone  need_native test_suite
 Helm          default  root    need_etcd need_kubernetes need_helm need_pod_tools test_suite
-Hostile       named    root    need_native test_suite
 Issuers       default  anyone  need_etcd need_kubernetes need_vault need_oidc_provider need_chromium test_suite
 Kubernetes    default  anyone  need_etcd need_kubernetes test_suite
 Monitoring    default  anyone  need_prometheus test_suite
 Packages      default  anyone  need_nuget_packages test_suite
 Pods          default  root    need_etcd need_pod_tools test_suite
 Site          default  anyone  build_site
-Stability     named    anyone  need_native test_suite
 Upgrade       default  anyone  need_next_version test_suite
 Vault         default  anyone  need_vault test_suite
+Costs         named    anyone  need_native test_suite
+Fleet         named    anyone  need_native test_suite
+Hostile       named    root    need_native test_suite
+Stability     named    anyone  need_native test_suite
 Zones         named    root    need_wirefilter test_suite'
 
 readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0

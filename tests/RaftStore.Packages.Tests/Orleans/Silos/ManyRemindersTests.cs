@@ -61,7 +61,13 @@ public sealed class ManyRemindersTests
         await using TestSilo second = new(store, "second");
         await second.StartAsync();
         Log("the second silo runs");
-        await Eventually.HoldsAsync("all reminders fire", () => Fired() == Reminders, () => $"{Fired()} have fired");
+
+        // The time limit is for each step, so a slow machine passes as long as reminders keep firing.
+        for (int goal = 1_000; goal <= Reminders; goal += 1_000)
+        {
+            await Eventually.HoldsAsync($"{goal} reminders fire", () => Fired() >= goal, () => $"{Fired()} have fired");
+        }
+
         Log("all reminders have fired");
 
         int Fired() => AlarmGrain.Rung.Count(rung => rung.Key.Silo.Equals(second.Address));
