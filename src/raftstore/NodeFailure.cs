@@ -55,7 +55,7 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
         SettingsException or IOException or ArgumentException or FormatException => new NodeFailure(Settings, exception.Message),
         _ => new NodeFailure(
             Invariant,
-            $"Unexpected failure ({exception.GetType().Name}): {exception.Message}. The node stopped because its state can no longer be trusted. "
+            $"Unexpected failure ({exception.GetType().Name}): {exception.Message.TrimEnd('.')}. The node stopped because its state can no longer be trusted. "
                 + $"Please report this with the log."),
     };
 

@@ -233,7 +233,7 @@ internal static partial class Program
     /// <summary>Ends the process without any cleanup: a node in an unknown state must not do anything more. The process ends even if there is no memory left to
     /// say why.</summary>
     /// <param name="exception">The fatal error; null for a second signal.</param>
-    /// <param name="isUnhandled">True if nothing has logged the error's stack trace.</param>
+    /// <param name="isUnhandled">True if nothing has caught the error, so it counts as a bug whatever its type.</param>
     private static void ExitNow(Exception? exception, bool isUnhandled = false)
     {
         int exitCode = NodeFailure.Invariant;
@@ -260,7 +260,8 @@ internal static partial class Program
 
         void Print(string line)
         {
-            if (isUnhandled && exception is not (null or OutOfMemoryException))
+            // The logger cannot be relied on for this: its queue is lost when the process ends.
+            if (exitCode == NodeFailure.Invariant && exception is not (null or OutOfMemoryException))
             {
                 PrintStackTrace(exception);
             }

@@ -66,6 +66,23 @@ public sealed class UnknownEntryTests
         }
     }
 
+    // Defect: only the logger got the stack trace, and the process ended before the logger had written it.
+    [Fact]
+    public async Task Exception_InTheRunningNode_PrintsItsStackTrace()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(new ProcessLauncher(), 1);
+        TestNode node = cluster.Nodes[0];
+        await cluster.PutAsync(node, "before", "v");
+        Assert.Equal(0, await node.StopAsync());
+        AppendTo(node.DataPath, PutCommand.Encode("k"u8, "v"u8), clusterTimeMs: 0, isCommitted: false);
+
+        node.Start();
+
+        // The logger would write the whole trace on one line.
+        Assert.Equal(5, await node.Server.ExitCodeAsync(TimeSpan.FromMinutes(2)));
+        Assert.Contains("\n   at RaftStore.Node.Runtime.NodeRuntime.", node.Server.Output);
+    }
+
     [Fact]
     public async Task Recover_BeforeTheEntry_StartsAgainAndKeepsTheOriginal()
     {
@@ -99,8 +116,9 @@ public sealed class UnknownEntryTests
 
     /// <summary>Appends an entry to the log, as the node itself would have written it.</summary>
     /// <param name="clusterTimeMs">The cluster time of its batch; null for the same as before.</param>
+    /// <param name="isCommitted">False to have the entry applied after the next election, and not during recovery.</param>
     /// <returns>Its index.</returns>
-    private static long AppendTo(string path, byte[] command, long? clusterTimeMs)
+    private static long AppendTo(string path, byte[] command, long? clusterTimeMs, bool isCommitted = true)
     {
         PosixFileSystem files = new();
         using DataDirectory directory = DataDirectory.Open(files, path);
@@ -108,7 +126,7 @@ public sealed class UnknownEntryTests
             out RecoveredLog found);
         EntryBatch last = found.Batches[^1];
         EntryBatch batch = EntryBatch.Seal(new EntryId(last.LastIndex + 1, last.Term), clusterTimeMs ?? last.ClusterTimeMs, EntryKind.Command, [command]);
-        log.Append(new PersistRequest { Token = new PersistToken(1), Batches = [batch], CommitIndex = batch.LastIndex });
+        log.Append(new PersistRequest { Token = new PersistToken(1), Batches = [batch], CommitIndex = isCommitted ? batch.LastIndex : last.LastIndex });
         log.Sync();
         return batch.LastIndex;
     }
