@@ -309,7 +309,6 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
 
     private void GiveUp(PeerSocket socket, string why)
     {
-        socket.Dispose();
         int dropped;
         bool isStopped;
         lock (_gate)
@@ -319,6 +318,8 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
             isStopped = _isStopped;
         }
 
+        // Only now is it certain that no other thread is sending on the socket.
+        socket.Dispose();
         _meter.CountFramesDropped(dropped);
         if (!isStopped)
         {
