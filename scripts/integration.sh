@@ -29,8 +29,9 @@
 #   Failover      leaders die or freeze, proxies restart, and links are reset
 #                 under CPU overload; OVERLOAD_SECONDS=N says for how long (60)
 #   Fleet         a node restarts under AGENTS=N (600) clients with mutual TLS,
-#                 and none may lose its lease of LEASE_SECONDS=N (10); needs the
-#                 native build and an idle machine, so it runs only if named
+#                 and none may lose its lease of LEASE_SECONDS=N (10, or more on
+#                 a slow machine); needs the native build and an idle machine,
+#                 so it runs only if named
 #   Helm          installs the chart, and runs its pods in network namespaces;
 #                 needs root
 #   Hostile       hostile clients against three nearly full nodes in cgroups of

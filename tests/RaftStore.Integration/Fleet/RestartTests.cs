@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
@@ -10,7 +11,7 @@ namespace RaftStore.Integration.Fleet;
 public sealed class RestartTests : ILauncher, IDisposable
 {
     private static readonly int AgentCount = Knobs.Number("AGENTS") ?? 600;
-    private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(Knobs.Number("LEASE_SECONDS") ?? 10);
+    private static readonly ParallelOptions FewAtOnce = new() { MaxDegreeOfParallelism = 16 };
 
     /// <summary>The pause of etcd's Go client before it opens another stream.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
@@ -39,7 +40,10 @@ public sealed class RestartTests : ILauncher, IDisposable
         using CancellationTokenSource end = new();
         try
         {
-            await Parallel.ForEachAsync(agents, new ParallelOptions { MaxDegreeOfParallelism = 16 }, (agent, _) => new(agent.StartAsync(end.Token)));
+            var connecting = Stopwatch.StartNew();
+            await Parallel.ForEachAsync(agents, FewAtOnce, (agent, _) => new(agent.ConnectAsync()));
+            TimeSpan ttl = ChooseTtl(connecting.Elapsed);
+            await Parallel.ForEachAsync(agents, FewAtOnce, (agent, _) => new(agent.StartAsync(ttl, end.Token)));
 
             node.Kill();
             node.Start();
@@ -65,6 +69,15 @@ public sealed class RestartTests : ILauncher, IDisposable
             .. arguments.Select(argument => argument == "--listen" ? "--metrics-listen" : argument), "--listen", $"https://127.0.0.1:{_tlsPorts[index]}",
             "--tls-cert", $"{Certificates}/{node.Name}.crt", "--tls-key", $"{Certificates}/{node.Name}.key",
             "--tls-client-ca", $"{Certificates}/ca.crt", "--tls-client-auth", "required"]);
+    }
+
+    /// <summary>No server can save a lease that ends before the machine has computed the handshakes. At least two thirds of a lease remain at the kill, so
+    /// with this TTL, returning all at once may take twice as long as <paramref name="connecting"/> in turns did.</summary>
+    private static TimeSpan ChooseTtl(TimeSpan connecting)
+    {
+        int seconds = Knobs.Number("LEASE_SECONDS") ?? Math.Max(10, (int)(3 * connecting.TotalSeconds));
+        TestContext.Current.TestOutputHelper!.WriteLine($"{AgentCount} agents connected in {connecting.TotalSeconds:F1} s. Their leases last {seconds} s.");
+        return TimeSpan.FromSeconds(seconds);
     }
 
     private async Task StartAsync()
@@ -97,6 +110,7 @@ public sealed class RestartTests : ILauncher, IDisposable
     /// <param name="connect">Creates the connection for an attempt, counted from 0.</param>
     private sealed class Agent(Func<int, EtcdCaller> connect)
     {
+        private EtcdCaller _etcd = connect(0);
         private int _renewals;
 
         public int Renewals => Volatile.Read(ref _renewals);
@@ -104,27 +118,28 @@ public sealed class RestartTests : ILauncher, IDisposable
         /// <summary>Completes when the lease is lost, or when the test ends.</summary>
         public Task Running { get; private set; } = Task.CompletedTask;
 
-        public async Task StartAsync(CancellationToken end)
+        public async Task ConnectAsync() => await _etcd.CallAsync(EtcdMethods.Status, new());
+
+        public async Task StartAsync(TimeSpan ttl, CancellationToken end)
         {
-            EtcdCaller etcd = connect(0);
-            long lease = (await etcd.CallAsync(EtcdMethods.LeaseGrant, new() { Ttl = (long)Ttl.TotalSeconds })).Id;
-            Running = KeepAliveAsync(etcd, lease, end);
+            long lease = (await _etcd.CallAsync(EtcdMethods.LeaseGrant, new() { Ttl = (long)ttl.TotalSeconds })).Id;
+            Running = KeepAliveAsync(lease, ttl, end);
         }
 
-        private async Task KeepAliveAsync(EtcdCaller etcd, long lease, CancellationToken end)
+        private async Task KeepAliveAsync(long lease, TimeSpan ttl, CancellationToken end)
         {
-            for (int attempt = 1; !await RenewUntilDisconnectedAsync(etcd, lease, end); attempt++)
+            for (int attempt = 1; !await RenewUntilDisconnectedAsync(lease, ttl, end); attempt++)
             {
                 await Eventually.PassAsync(RetryPause);
-                etcd = connect(attempt);
+                _etcd = connect(attempt);
             }
         }
 
-        /// <summary>Takes ownership of the connection.</summary>
+        /// <summary>Closes the connection before it returns.</summary>
         /// <returns>True if the lease is lost or the test has ended.</returns>
-        private async Task<bool> RenewUntilDisconnectedAsync(EtcdCaller connection, long lease, CancellationToken end)
+        private async Task<bool> RenewUntilDisconnectedAsync(long lease, TimeSpan ttl, CancellationToken end)
         {
-            using EtcdCaller etcd = connection;
+            using EtcdCaller etcd = _etcd;
             using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call = etcd.Open(EtcdMethods.LeaseKeepAlive);
             try
             {
@@ -136,7 +151,7 @@ public sealed class RestartTests : ILauncher, IDisposable
 
                     // The pending read notices a broken connection at once.
                     next = call.ResponseStream.MoveNext(end);
-                    await Task.WhenAny(next, Eventually.PassAsync(Ttl / 3));
+                    await Task.WhenAny(next, Eventually.PassAsync(ttl / 3));
                     await call.RequestStream.WriteAsync(new() { Id = lease }, end);
                 }
 
