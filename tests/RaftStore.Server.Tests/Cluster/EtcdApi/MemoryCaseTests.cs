@@ -6,6 +6,7 @@ using static RaftStore.TestKit.EtcdCaller;
 namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>Requests that once ran a node out of memory or deposed a leader, on real processes with a heap limit of 256 MiB: a quota of 96 MiB.</summary>
+[Collection(ExclusiveCollection.Name)]
 public sealed class MemoryCaseTests : IDisposable
 {
     // Hexadecimal. The native build ignores a value that starts with 0x.
@@ -119,7 +120,9 @@ public sealed class MemoryCaseTests : IDisposable
         {
             using var watch = etcd.Open(EtcdMethods.Watch);
             await watch.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = Bytes("k/"), RangeEnd = Bytes("k0"), StartRevision = 2 } });
-            await etcd.PutAsync("meanwhile", "v");
+
+            // The client must read while its put waits for the disk. Otherwise it really is stalled, and the node may disconnect it.
+            Task put = etcd.PutAsync("meanwhile", "v");
             for (int seen = 0; seen < Keys;)
             {
                 WatchResponse response = await watch.NextAsync();
@@ -133,6 +136,8 @@ public sealed class MemoryCaseTests : IDisposable
                     node.Resume();
                 }
             }
+
+            await put;
         }));
     }
 
