@@ -72,8 +72,7 @@ public sealed class MachineReplacementTests : IDisposable
         if (turn == 0)
         {
             DiscoveringNode spare = Start($"n{host}", host, size);
-            await HoldsAsync($"{spare.Name} waits", async () =>
-                (await MembersAsync()).Any(member => member.Text("name") == spare.Name && member.Text("waitsFor") == "vacancy"));
+            await HoldsAsync($"{spare.Name} waits", async () => (await MembersAsync()).Any(member => member.Text("name") == spare.Name && IsWaiting(member)));
         }
 
         _running = _running[1..];
@@ -92,6 +91,9 @@ public sealed class MachineReplacementTests : IDisposable
             Assert.Contains("was removed from its cluster", old.Output);
         }
     }
+
+    // The field is absent while the node cannot reach a leader.
+    private static bool IsWaiting(JsonElement member) => member.TryGetProperty("waitsFor", out JsonElement reason) && reason.ValueEquals("vacancy");
 
     private static async Task StopAsync(DiscoveringNode node, bool isKilled)
     {
