@@ -136,7 +136,10 @@ public sealed class BrowserTests
         await browser.Button("Heal").ClickAsync();
         await Expect(browser.Card("Replication")).ToContainTextAsync("In sync");
 
-        await cluster.RemoveAsync(await cluster.JoinAsync("n4"));
+        // The timeline compares samples of the membership, so it would miss a vote that lasts only milliseconds.
+        TestNode joined = await cluster.JoinAsync("n4");
+        await Expect(browser.Card("Timeline")).ToContainTextAsync("n4 became a voter");
+        await cluster.RemoveAsync(joined);
         await Expect(browser.Card("Timeline")).ToContainTextAsync(new Regex("n4 was removed.*n4 became a voter.*n4 joined as a learner"));
     }
 
