@@ -254,14 +254,21 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         await stream.CreateAsync(new WatchCreateRequest { Key = "other"u8.ToArray() });
         Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await stream.NextAsync()).CancelReason);
 
+        // Both watches must deliver this change first, because they send nothing after the permission has ended.
         await DoneAsync("PUT", "/v1/kv/app/x", "seen", Root);
         Assert.Single((await stream.NextAsync()).Events!);
+        string? line = "";
+        while (!line.Contains(Convert.ToBase64String("seen"u8), StringComparison.Ordinal))
+        {
+            line = await lines.ReadLineAsync();
+            Assert.NotNull(line);
+        }
+
         await DoneAsync("PUT", $"/v1/auth/users/{_ada}", """{"roles":[]}""", Root);
         await DoneAsync("PUT", "/v1/kv/app/x", "unseen", Root);
 
         Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await stream.NextAsync()).CancelReason);
         string read = await lines.ReadToEndAsync();
-        Assert.Contains(Convert.ToBase64String("seen"u8), read);
         Assert.DoesNotContain(Convert.ToBase64String("unseen"u8), read);
     }
 
