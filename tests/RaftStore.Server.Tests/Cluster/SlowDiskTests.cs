@@ -14,7 +14,7 @@ public sealed class SlowDiskTests
     [Fact]
     public async Task FollowersDisk_Hangs_ItStillServesReadsAndWrites()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, "--enable-fault-injection");
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, ["--enable-fault-injection", .. TestCluster.LongTimeouts]);
         TestNode follower = await cluster.FollowerAsync();
         await cluster.PutAsync(follower, "k", "before");
         await follower.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", $$"""{"stallLogMs":{{HangMs}}}""");
@@ -32,6 +32,29 @@ public sealed class SlowDiskTests
         follower.Kill();
         follower.Start();
         Assert.Equal("99", (await cluster.GetAsync(follower, "k")).Value);
+    }
+
+    // Raft lets a node send nothing in a term that is not on its disk, so it cannot ask the new leader for a read index.
+    [Fact]
+    public async Task FollowersDisk_HangsAcrossAnElection_ItIsOutOfServiceUntilTheDiskWorks()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, "--enable-fault-injection");
+        TestNode hung = await cluster.FollowerAsync();
+        await hung.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", $$"""{"stallLogMs":{{HangMs}}}""");
+
+        TestNode oldLeader = await cluster.LeaderAsync(otherThan: hung);
+        oldLeader.Kill();
+        oldLeader.Start();
+        await cluster.PutAsync(oldLeader, "k", "after");
+
+        await cluster.HoldsAsync("the probe fails, and names the disk", async () =>
+            await hung.Http.SendJsonAsync(HttpMethod.Get, "/readyz?verbose", null) is (503, var probe)
+            && probe.Contains("[-]linearizable_read") && probe.Contains("[!]disk_io"));
+        Assert.NotEqual(Outcome.Done, (await hung.Http.GetAsync("k")).Outcome);
+
+        await hung.Http.ExpectOkAsync(HttpMethod.Delete, "/v1/faults");
+        await cluster.AllReadyAsync();
+        Assert.Equal("after", (await cluster.GetAsync(hung, "k")).Value);
     }
 
     // Defect: the whole snapshot was synced at once. The log's syncs waited behind it, writes failed, and the leader considered its disk dead.

@@ -107,7 +107,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task StallLogsOfMajorityAsync()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 3, "--enable-fault-injection");
+        using TestCluster cluster = await StartWithStableLeaderAsync();
         TestNode leader = await cluster.LeaderAsync();
         TestNode[] followers = [.. cluster.Nodes.Where(node => node != leader)];
         await Task.WhenAll(followers.Select(StallAsync));
@@ -121,7 +121,7 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
 
     private async Task StallLogAsync()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(launcher, 3, "--enable-fault-injection");
+        using TestCluster cluster = await StartWithStableLeaderAsync();
         TestNode follower = await cluster.FollowerAsync();
         await StallAsync(follower);
         await cluster.PutAsync(follower, "k", "v");
@@ -274,6 +274,9 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         await SucceedAsync(cluster, node, HttpMethod.Put, "/v1/auth/users/node", """{"roles":["root"]}""");
         await views.PassAsync(cluster, node);
     }
+
+    /// <summary>A node with a stalled log cannot persist a new term, so an election would turn its fault into that of another check.</summary>
+    private Task<TestCluster> StartWithStableLeaderAsync() => TestCluster.StartAsync(launcher, 3, ["--enable-fault-injection", .. TestCluster.LongTimeouts]);
 
     private static Task StallAsync(TestNode node) => node.Http.ExpectOkAsync(HttpMethod.Post, "/v1/faults", """{"stallLogMs":600000}""");
 
