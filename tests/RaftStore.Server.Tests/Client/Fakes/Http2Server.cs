@@ -92,7 +92,7 @@ internal sealed class Http2Server : IDisposable
         Http2Reply.Success => [.. Frame(Headers, EndHeaders, stream, Status200), .. Frame(Data, EndStream, stream, Written)],
         Http2Reply.RefusedStream => Frame(Reset, 0, stream, BigEndian(RefusedStreamCode)),
         Http2Reply.InternalError => Frame(Reset, 0, stream, BigEndian(InternalErrorCode)),
-        Http2Reply.GoAway => Frame(GoAway, 0, 0, [.. BigEndian(stream - 2), .. BigEndian(0)]),
+        Http2Reply.GoAway => Frame(GoAway, 0, 0, [.. BigEndian(Math.Max(0, stream - 2)), .. BigEndian(0)]),
         _ => null,
     };
 }
