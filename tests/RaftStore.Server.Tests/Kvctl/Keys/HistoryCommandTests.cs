@@ -139,7 +139,10 @@ public sealed class HistoryCommandTests
 
         DateTimeOffset sent = DateTimeOffset.Parse(server.Requests[0].Target["/v1/revision?at=".Length..], CultureInfo.InvariantCulture);
         Assert.InRange(sent.AddMinutes(10), before, DateTimeOffset.UtcNow);
-        Assert.Equal(last, server.Requests[^1].Target + server.Requests[^1].BodyText);
+
+        // The lookup for the prefix hint runs beside a watch, so either may arrive first.
+        IEnumerable<string> requests = server.Requests.Select(request => request.Target + request.BodyText);
+        Assert.Equal(last, requests.Last(request => request != "/v1/kv?prefix=k&keys_only=true&limit=1"));
     }
 
     [Theory]
