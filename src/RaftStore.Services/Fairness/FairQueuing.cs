@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Cluster.Limits;
+using RaftStore.Kv;
 using RaftStore.Node.Fairness;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -29,6 +30,7 @@ internal sealed partial class FairQueuing : IDisposable
     private readonly PriorityLevel _writes;
     private readonly PriorityLevel _reads;
     private readonly PriorityLevel _scans;
+    private readonly CostThrottle _throttle;
     private readonly ILogger _log;
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
 
@@ -43,6 +45,7 @@ internal sealed partial class FairQueuing : IDisposable
         _writes = Adaptive("writes");
         _reads = Adaptive("reads");
         Levels = [_operators, _writes, _reads, _scans];
+        _throttle = new CostThrottle(host.Time);
 
         long ApplyTimeUs() => host.StartedReplica.Counters.ApplyTimeUs;
 
@@ -56,6 +59,9 @@ internal sealed partial class FairQueuing : IDisposable
 
     /// <summary>All levels.</summary>
     public IReadOnlyList<PriorityLevel> Levels { get; }
+
+    /// <summary>The metered cost that this node's clients may put into the log in a second. The default is about a tenth of a core.</summary>
+    private long CostPerSecond => Math.Max(KvLimits.Default.MaxRequestCost, _host.StartedReplica.View?.Limits.MaxRequestCost ?? 0);
 
     /// <summary>Admits a write, or the ReadIndex of a linearizable read. The request starts at once if the concurrency limit allows it, and is queued
     /// otherwise.</summary>
@@ -78,6 +84,53 @@ internal sealed partial class FairQueuing : IDisposable
         long seats = Math.Min(cost, level.Limit);
         return new AdmissionTicket(level.TryTake(seats, out ConcurrencyPermit permit)
             ? null : new QueuedRequest(level, FlowOf(call.Caller), seats) { Bytes = queuedBytes, MaxWaitMs = MaxWaitMs(call) }, permit, cost - seats);
+    }
+
+    /// <summary>Admits a transaction with ranges, once its client's earlier writes are within the client's share of <see cref="CostPerSecond"/>.</summary>
+    /// <remarks>Every node repeats such a write's comparisons, while the node that receives it has almost no other work with it. At that node's own pace, a
+    /// node that also serves clients would fall ever further behind.</remarks>
+    /// <param name="call">A call with a fixed deadline.</param>
+    /// <returns>A ticket that has its seats, or the error to respond with.</returns>
+    public async ValueTask<(AdmissionTicket Ticket, Problem? Problem)> AdmitAtRateAsync(ServiceCallContext call, long cost, int bytes)
+    {
+        string client = FlowOf(call.Caller).Client;
+        long giveUpMs = _host.Clock.NowMs + MaxWaitMs(call);
+        while (true)
+        {
+            int waitMs = (int)Math.Ceiling(_throttle.WaitOf(client).TotalMilliseconds);
+            if (waitMs > 0 && _host.Clock.NowMs + waitMs > giveUpMs)
+            {
+                return (default, OverRate(client, waitMs));
+            }
+
+            if (waitMs > 0)
+            {
+                await _host.DelayAsync(waitMs);
+            }
+
+            AdmissionTicket ticket = Admit(call, cost, bytes);
+            if (ticket.Queued is not null && !await ticket.Queued)
+            {
+                return (default, Explain(ticket.Queued));
+            }
+
+            // The client's other writes may have used up its share meanwhile.
+            if (_throttle.WaitOf(client) == TimeSpan.Zero)
+            {
+                return (ticket.Awaited(), null);
+            }
+
+            ticket.Cancel();
+        }
+    }
+
+    /// <summary>Counts a write's <see cref="KvResult.Cost"/> against its client's rate. Call this before the write's ticket ends.</summary>
+    public void Charge(in Caller caller, long cost)
+    {
+        if (_isEnabled && cost > 0)
+        {
+            _throttle.Charge(FlowOf(caller).Client, TimeSpan.FromSeconds((double)cost / CostPerSecond));
+        }
     }
 
     /// <summary>Waits until a long read may run its next time slice on the thread pool. The time slice ends when the caller next waits, so waiting for a slow
@@ -137,6 +190,13 @@ internal sealed partial class FairQueuing : IDisposable
         "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting")]
     private static partial void LogRejected(ILogger logger, string client, string level, long rejected);
 
+    private Problem OverRate(string client, int waitMs) => new(ProblemType.RateLimited,
+        $"Writes through this node may cost {CostPerSecond} a second, and {client} has used up its share. This request changed nothing. "
+        + "Compare smaller ranges, or raise the setting requestCostMax.")
+    {
+        RetryAfterSeconds = 1 + (waitMs / 1000),
+    };
+
     /// <summary>A request may wait in the queue for 3/4 of the time until its deadline. Without this margin, a write could be proposed just before its
     /// deadline, and then time out with an unknown outcome.</summary>
     private long MaxWaitMs(in ServiceCallContext call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
@@ -157,10 +217,18 @@ internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermi
     /// rejection.</summary>
     public QueuedRequest? Queued => queued;
 
+    private ConcurrencyPermit Seats => queued?.Seats ?? seats;
+
+    /// <summary>The same ticket, after <see cref="Queued"/> has got its seats.</summary>
+    public AdmissionTicket Awaited() => new(queued: null, Seats, unpaidCost);
+
     /// <summary>Releases the call's seats. Call this exactly once.</summary>
     /// <param name="hasSucceeded">True if the write was applied or the read was confirmed.</param>
     /// <param name="extraCost">See <see cref="RequestCost.SeatsOf"/>.</param>
-    public void End(bool hasSucceeded, long extraCost = 0) => (queued?.Seats ?? seats).Release(hasSucceeded, Math.Max(unpaidCost, extraCost));
+    public void End(bool hasSucceeded, long extraCost = 0) => Seats.Release(hasSucceeded, Math.Max(unpaidCost, extraCost));
+
+    /// <summary>Releases the seats of a call that has done nothing, in place of <see cref="End"/>.</summary>
+    public void Cancel() => Seats.Release(isSample: false);
 }
 
 /// <summary>The result of <see cref="FairQueuing.NextTimeSlice(in Caller)"/>. Await it once. A <c>default</c> instance is already completed.</summary>

@@ -118,7 +118,8 @@ internal sealed class KvService(
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
-        return ProposeAsync(call, encoded, RequestCost.Estimate<TCommand>(encoded.Length), command.ValueBytes > 0, resumeOn);
+        AdmissionTicket admission = fairness.Admit(call, RequestCost.Estimate<TCommand>(encoded.Length), encoded.Length);
+        return ProposeAsync(call, encoded, admission, command.ValueBytes > 0, resumeOn);
     }
 
     /// <summary>Proposes a revert, and waits for its outcome.</summary>
@@ -131,7 +132,8 @@ internal sealed class KvService(
             return ValueTask.FromResult(RefuseWrite(RefusalReason.NodeQuota));
         }
 
-        return ProposeAsync(call, command.Encode(), seats, hasValues: true, ContinuationThread.ThreadPool);
+        ReadOnlyMemory<byte> encoded = command.Encode();
+        return ProposeAsync(call, encoded, fairness.Admit(call, seats, encoded.Length), hasValues: true, ContinuationThread.ThreadPool);
     }
 
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
@@ -156,7 +158,22 @@ internal sealed class KvService(
             call.Audit?.NoteLeases(transaction);
             using KvReader? before = Replica.OpenReader();
             long cost = RequestCost.Estimate(transaction, command.Length) + SeatsToCompare(transaction, before);
-            ChangeOutcome written = await ProposeAsync(call, command, cost, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
+            AdmissionTicket admission;
+            if (transaction.Ranges == 0)
+            {
+                admission = fairness.Admit(call, cost, command.Length);
+            }
+            else
+            {
+                call = call with { DeadlineMs = DeadlineOf(call) };
+                (admission, Problem? overRate) = await fairness.AdmitAtRateAsync(call, cost, command.Length);
+                if (overRate is not null)
+                {
+                    return new ChangeOutcome(default, overRate);
+                }
+            }
+
+            ChangeOutcome written = await ProposeAsync(call, command, admission, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
             return Noted(WithReader(written, before));
         }
 
@@ -308,11 +325,11 @@ internal sealed class KvService(
     }
 
     /// <summary>Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.</summary>
+    /// <param name="admission">The write's ticket, which this method ends.</param>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ChangeOutcome> ProposeAsync(
-        ServiceCallContext call, ReadOnlyMemory<byte> unguarded, long seats, bool hasValues, ContinuationThread resumeOn)
+        ServiceCallContext call, ReadOnlyMemory<byte> unguarded, AdmissionTicket admission, bool hasValues, ContinuationThread resumeOn)
     {
-        AdmissionTicket admission = fairness.Admit(call, seats, unguarded.Length);
         if (admission.Queued is not null)
         {
             // The wait in the queue counts towards the request's timeout.
@@ -360,6 +377,7 @@ internal sealed class KvService(
             WriteOutcome written = await Replica.WriteAsync(command, DeadlineOf(call), resumeOn, call.WaitsForLeader);
             isApplied = written.Certainty == WriteCertainty.Applied;
             extraCost = RequestCost.SeatsOf(written.Result.Cost);
+            fairness.Charge(call.Caller, written.Result.Cost);
             Count(written.Result);
             return OutcomeOf(call, written);
         }
