@@ -162,7 +162,8 @@ public sealed class EmbeddedServerTests : IDisposable
         await using RaftStoreServer server = await RaftStoreServer.StartAsync(new RaftStoreServerOptions { DataDirectory = "/data", FileSystem = disk });
         await PutAsync(server, "key", "value");
 
-        disk.CapacityBytes = disk.UsedBytes;
+        // Not the bytes in use: the node may be building a spare segment, and would make room by deleting it.
+        disk.CapacityBytes = 0;
         await Eventually.HoldsAsync("the node is unhealthy", async () => !await IsHealthyAsync());
         using HttpResponseMessage alarms = await _client.PostAsync(new Uri(server.ClientUrls[0], "/v3/maintenance/alarm"), new StringContent("{}"));
         Assert.Contains("NOSPACE", await alarms.Content.ReadAsStringAsync());
