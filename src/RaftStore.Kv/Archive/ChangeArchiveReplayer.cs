@@ -222,17 +222,36 @@ public sealed class ChangeArchiveReplayer
             return;
         }
 
-        // A list leaves out the changes from before its first revision. So one that names no change is usable only if the lists before it were.
         _laterTables.Add(changes);
         foreach (ChangeArchiveReader list in _laterTables.ToArray().Where(list => list.Header.AppliedIndex > _tablesIndex))
         {
-            if (ChangeArchiveFormat.HashOfTables(list.Tables.Freeze()) == ChangeArchiveFormat.HashOfTables(_state.Tables.Freeze()) ? list == _laterTables[0]
-                : Unused(list).All(change => OrderOf(change, list) == ReplayOrder.Before) && (list == _laterTables[0] || Unused(list).Any()))
+            if (HasTablesOfTarget(list))
             {
                 UseTables(list);
                 _laterTables.RemoveAll(earlier => earlier.Header.AppliedIndex <= _tablesIndex);
             }
         }
+    }
+
+    /// <summary>Whether the list's copy of the tables is known to be no later than the target.</summary>
+    private bool HasTablesOfTarget(ChangeArchiveReader list)
+    {
+        TableChange[] changes = [.. Unused(list)];
+        bool followsStore = list == _laterTables[0];
+        if (changes.Length == 0)
+        {
+            // A list leaves out the changes from before its first revision, which only the lists before it can place.
+            return followsStore;
+        }
+
+        if (Array.TrueForAll(changes, change => OrderOf(change, list) == ReplayOrder.Before))
+        {
+            return true;
+        }
+
+        // One change that left the tables equal, such as a node's start from a snapshot, needs no place. Several may have undone each other.
+        return followsStore && changes.Length == 1
+            && ChangeArchiveFormat.HashOfTables(list.Tables.Freeze()) == ChangeArchiveFormat.HashOfTables(_state.Tables.Freeze());
     }
 
     private void UseTables(ChangeArchiveReader changes)

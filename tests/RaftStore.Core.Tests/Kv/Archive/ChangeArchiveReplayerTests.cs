@@ -159,6 +159,36 @@ public sealed class ChangeArchiveReplayerTests
         Assert.Null(Replay(backup, [Archive(1)], ReplayTarget.AtRevision(3)).Replayer.TablesInDoubt);
     }
 
+    // Defect: the list's tables equalled the backup's, so a restore between the two changes lacked the quota and reported no doubt.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Replay_SettingChangedAndChangedBackInOneList_IsInDoubtBetweenThem(bool restartsBetween)
+    {
+        byte[] backup = StartClockAndBackUp();
+        Array.ForEach([Put("a"), QuotaTests.Set("q", 1), Put("b")], one => Apply(one, elapsedMs: 10));
+        if (restartsBetween)
+        {
+            _store = SnapshotBytes.Reload(_store);
+        }
+
+        Array.ForEach([QuotaTests.Set("q"), Put("c")], one => Apply(one, elapsedMs: 10));
+        byte[] list = Archive(1);
+
+        Assert.NotNull(Replay(backup, [list], ReplayTarget.AtRevision(3)).Replayer.TablesInDoubt);
+        Assert.NotNull(Replay(backup, [list], AtTime(35, list)).Replayer.TablesInDoubt);
+        Assert.Empty(Restore(backup, [list], lastRevision: 4).Table<QuotasView>().All);
+    }
+
+    [Fact]
+    public void Replay_SettingChangedAndChangedBackAfterTheTarget_IsNotInDoubt()
+    {
+        byte[] backup = StartClockAndBackUp();
+        Array.ForEach([Put("a"), QuotaTests.Set("q", 1), Put("b"), QuotaTests.Set("q")], one => Apply(one));
+
+        Assert.Empty(Restore(backup, [Archive(1)], lastRevision: 2).Table<QuotasView>().All);
+    }
+
     [Fact]
     public void Replay_ListOfANodeThatStartedFromALaterSnapshot_DoubtsOnlyTablesThatDiffer()
     {
