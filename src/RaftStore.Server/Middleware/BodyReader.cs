@@ -84,7 +84,7 @@ internal sealed class BodyReader(MemoryBudget budget)
     private async ValueTask<Problem?> ReadLongAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body, ReadResult read)
     {
         PipeReader reader = context.Request.BodyReader;
-        RequestMemory memory = new(budget.Requests, context, reader);
+        RequestMemory memory = new(budget.Requests, context);
         using ITimer timeout = budget.Time.CreateTimer(_ => memory.Abort(TimedOut), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         for (long nextStepBytes = 0; ;)
         {
@@ -103,9 +103,7 @@ internal sealed class BodyReader(MemoryBudget budget)
             }
             else if (tooLong is null)
             {
-                // Close the connection, so that the server does not wait five more seconds for the rest of the body, which may never arrive.
-                context.Response.Headers.Connection = "close";
-                context.Response.OnCompleted(AbortSoonAsync, context);
+                CloseAfterResponse(context);
             }
 
             reader.AdvanceTo(read.Buffer.End);
@@ -123,13 +121,25 @@ internal sealed class BodyReader(MemoryBudget budget)
             memory.WaitsForClient = true;
             try
             {
-                read = await reader.ReadBodyAsync();
+                read = await reader.ReadBodyAsync(memory.Aborted);
+            }
+            catch (OperationCanceledException) when (memory.AbortReason is { } reason)
+            {
+                CloseAfterResponse(context);
+                return reason;
             }
             finally
             {
                 memory.WaitsForClient = false;
             }
         }
+    }
+
+    /// <summary>Otherwise the server would wait five more seconds for the rest of the body, which may never arrive.</summary>
+    private static void CloseAfterResponse(HttpContext context)
+    {
+        context.Response.Headers.Connection = "close";
+        context.Response.OnCompleted(AbortSoonAsync, context);
     }
 
     private static async Task AbortSoonAsync(object context)

@@ -45,11 +45,11 @@ internal static class RequestFramingValidator
     /// <summary>Reads more of a request's body.</summary>
     /// <exception cref="BadHttpRequestException">The body is malformed, incomplete or too slow.</exception>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public static async ValueTask<ReadResult> ReadBodyAsync(this PipeReader body)
+    public static async ValueTask<ReadResult> ReadBodyAsync(this PipeReader body, CancellationToken cancellationToken = default)
     {
         try
         {
-            return await body.ReadAsync();
+            return await body.ReadAsync(cancellationToken);
         }
         catch (Exception exception) when (exception is InvalidOperationException
             || (exception is IOException and not (BadHttpRequestException or ConnectionResetException)))

@@ -1,10 +1,11 @@
+using System.Diagnostics.CodeAnalysis;
 using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Middleware;
 
 /// <summary>The memory of one long request of either API. It is charged to the request's connection until the request ends.</summary>
-/// <param name="body">The reader of the request's body. Its pending read is cancelled if the request is aborted.</param>
-internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context, PipeReader body) : IEvictable
+[SuppressMessage("Design", "CA1001", Justification = "The token source has no timer, and an eviction may still cancel it after the request has ended.")]
+internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context) : IEvictable
 {
     public static readonly Problem NoMemory = new(ProblemType.Overloaded, "This node's memory budget for requests is in use (--max-memory). Try again.");
 
@@ -15,6 +16,7 @@ internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context,
     /// HTTP/2 connection, which share one flow-control window.</summary>
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);
 
+    private readonly CancellationTokenSource _aborted = new();
     private MemoryLimiter.Permit? _permit;
 
     /// <inheritdoc/>
@@ -25,6 +27,9 @@ internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context,
 
     /// <summary>The error to respond with if the request was aborted; otherwise null.</summary>
     public Problem? AbortReason { get; private set; }
+
+    /// <summary>Cancelled once there is an <see cref="AbortReason"/>. Pass it to every read of the body.</summary>
+    public CancellationToken Aborted => _aborted.Token;
 
     /// <summary>Raises the request's memory to the given size, if there is capacity now.</summary>
     public bool TryHold(long bytes) => _permit?.TryGrowTo(bytes) ?? Keep(requests.TryAcquire(ResponseMemoryLimiter.OwnerOf(context), bytes, this));
@@ -40,12 +45,13 @@ internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context,
     public void Evict() => Abort(TooSlow);
 
     /// <summary>Ends the wait for the rest of the body. Does nothing if the body has arrived.</summary>
+    /// <remarks>Timers call this, so it must not touch the request. Kestrel's reader throws once its client has left, and later serves another.</remarks>
     public void Abort(Problem reason)
     {
         if (WaitsForClient)
         {
             AbortReason = reason;
-            body.CancelPendingRead();
+            _aborted.Cancel();
         }
     }
 

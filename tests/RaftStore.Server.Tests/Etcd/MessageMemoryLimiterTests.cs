@@ -69,12 +69,16 @@ public sealed class MessageMemoryLimiterTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => reading.WaitAsync(Eventually.Deadline));
     }
 
-    [Fact]
-    public async Task Requests_ThatNeverArriveWhole_LeaveCapacityForOthers()
+    // Defect: evicting a request that its client had just cancelled threw on a timer, which ended the process.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Requests_ThatNeverArriveWhole_LeaveCapacityForOthers(bool isJustCancelled)
     {
         _budget.Requests.Resize(Limit);
         ManualRequest slow = await ArriveAsync(70_000);
         Task<ReadResult> rest = slow.Context.Request.BodyReader.ReadAsync().AsTask();
+        slow.IsAborted = isJustCancelled;
 
         await ArriveAsync(20_000);
         Task<ManualRequest> waiting = ArriveAsync(30_000);

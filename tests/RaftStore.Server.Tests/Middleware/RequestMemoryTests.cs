@@ -41,6 +41,18 @@ public sealed class RequestMemoryTests
         Assert.Equal(survives ? null : ProblemType.RequestTimeout, (await reading)?.Type);
     }
 
+    // Defect: the timer threw, which ended the process. Anybody could cause that with half-sent logins.
+    [Fact]
+    public async Task Value_AbortedJustBeforeItsTimeout_EndsOnlyItsRequest()
+    {
+        (ManualRequest request, Task<Problem?> reading) = await BeginAsync(5000);
+        request.IsAborted = true;
+
+        _time.Advance(TimeSpan.FromSeconds(5));
+
+        Assert.Equal(ProblemType.RequestTimeout, (await reading.WaitAsync(Eventually.Deadline))?.Type);
+    }
+
     [Fact]
     public async Task Value_StalledWhileAnotherWaits_IsAbortedAndTheOthersAreNot()
     {

@@ -18,7 +18,10 @@ internal sealed class ManualRequest : HttpResponseFeature, IRequestBodyPipeFeatu
 
     public DefaultHttpContext Context { get; } = new();
 
-    public PipeReader Reader => _body.Reader;
+    public PipeReader Reader => field ??= new AbortableReader(this, _body.Reader);
+
+    /// <summary>True if the client has reset its stream, but the pending read has not resumed yet. Kestrel 10.0's reader throws from then on.</summary>
+    public bool IsAborted { get; set; }
 
     public async Task SendAsync(int bytes, bool isLast = false)
     {
@@ -33,4 +36,21 @@ internal sealed class ManualRequest : HttpResponseFeature, IRequestBodyPipeFeatu
 
     /// <summary>Disposes of what the request holds.</summary>
     public void End() => _held.OfType<IDisposable>().ToList().ForEach(held => held.Dispose());
+
+    private sealed class AbortableReader(ManualRequest request, PipeReader body) : PipeReader
+    {
+        private PipeReader Body => request.IsAborted ? throw new IOException("The request stream was aborted.") : body;
+
+        public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) => Body.ReadAsync(cancellationToken);
+
+        public override bool TryRead(out ReadResult result) => Body.TryRead(out result);
+
+        public override void AdvanceTo(SequencePosition consumed) => Body.AdvanceTo(consumed);
+
+        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) => Body.AdvanceTo(consumed, examined);
+
+        public override void CancelPendingRead() => Body.CancelPendingRead();
+
+        public override void Complete(Exception? exception = null) => Body.Complete(exception);
+    }
 }

@@ -120,7 +120,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
     public void HoldParts(HttpContext? context, int parts)
     {
         if ((long)parts * PartBytes is > FreeBytes and long bytes && context is not null && context.Features.Get<ApiRequest>() is not { Policy.IsGrpc: true }
-            && !new RequestMemory(budget.Requests, context, context.Request.BodyReader).TryHold(bytes))
+            && !new RequestMemory(budget.Requests, context).TryHold(bytes))
         {
             throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
         }
@@ -210,19 +210,26 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
             ReadResult read;
             try
             {
-                using CancellationTokenSource? either =
-                    publicDeadline is null ? null : CancellationTokenSource.CreateLinkedTokenSource(publicDeadline.Token, cancellationToken);
+                CancellationToken end = publicDeadline?.Token ?? _memory?.Aborted ?? CancellationToken.None;
+                using CancellationTokenSource? either = end.CanBeCanceled ? CancellationTokenSource.CreateLinkedTokenSource(end, cancellationToken) : null;
                 read = await body.ReadAsync(either?.Token ?? cancellationToken);
+            }
+            catch (OperationCanceledException) when (_memory?.AbortReason is { } reason)
+            {
+                throw EtcdErrors.TooManyRequests(reason);
             }
             catch (Exception left) when (EndsWhenAborted && left is IOException or OperationCanceledException && context.RequestAborted.IsCancellationRequested)
             {
                 _isAborted = true;
                 read = new ReadResult(ReadOnlySequence<byte>.Empty, isCanceled: false, isCompleted: true);
             }
+            finally
+            {
+                _memory?.WaitsForClient = false;
+            }
 
-            _memory?.WaitsForClient = false;
             if (read.Buffer.Length > FreeBytes && publicDeadline is null
-                && !await (_memory ??= new(requests, context, body)).HoldAsync(AnnouncedBytes(read.Buffer)))
+                && !await (_memory ??= new(requests, context)).HoldAsync(AnnouncedBytes(read.Buffer)))
             {
                 throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
             }
@@ -265,7 +272,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider tim
                 throw EtcdErrors.Of(TooLongForPublic);
             }
 
-            if (bytes > FreeBytes && publicDeadline is null && !(_memory ??= new(requests, context, body)).TryHold(bytes))
+            if (bytes > FreeBytes && publicDeadline is null && !(_memory ??= new(requests, context)).TryHold(bytes))
             {
                 throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
             }
