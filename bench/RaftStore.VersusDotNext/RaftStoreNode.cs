@@ -11,6 +11,7 @@ using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
+using RaftStore.Node.Supervision;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage;
@@ -48,14 +49,15 @@ internal sealed class RaftStoreNode : IContender
         _log = recovered.Log;
         PeerIdentity self = new(identity.Cluster, member.Id, member.Name, "", member.PeerAddress);
         PeerLimits limits = new() { SilenceTimeoutMs = 6000 };
+        Supervisor supervisor = new(time: null, Fail, (_, failure) => Fail(failure));
         PeerSockets sockets = new(new PeerCounterCollector());
-        _transport = new PeerTransport(self, () => initialMembers, other => [other.PeerAddress], limits, sockets, NullLogger.Instance);
+        _transport = new PeerTransport(self, () => initialMembers, other => [other.PeerAddress], limits, sockets, supervisor, NullLogger.Instance);
         NodeOptions options = new() { Cluster = identity.Cluster, Raft = new RaftOptions { Id = member.Id, Seed = (ulong)Random.Shared.NextInt64() } };
         _replica = new Replica(options, recovered.Start, _transport);
-        _runtime = new NodeRuntime(_replica, recovered.Start.Log, Fail);
+        _runtime = new NodeRuntime(_replica, recovered.Start.Log, supervisor);
         PeerInfo peerInfo = new() { Name = member.Name, Stage = NodeStage.Formed, Incarnation = 1, PeerAddress = member.PeerAddress };
         _reception = new PeerAcceptor(self, (_, _) => peerInfo, limits, sockets, NullLogger.Instance);
-        _listener = new PeerListener(member.PeerAddress, _reception, limits, sockets, NullLogger.Instance, Fail);
+        _listener = new PeerListener(member.PeerAddress, _reception, limits, sockets, supervisor, NullLogger.Instance);
     }
 
     public bool IsLeader => _replica.Status.Leader == _replica.Status.Id;

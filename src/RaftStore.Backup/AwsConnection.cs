@@ -66,11 +66,16 @@ internal sealed class AwsConnection(Func<string, string?> environment, Cancellat
     public T Send<T>(string subject, Func<CancellationToken, Task<T>> request)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        deadline.CancelAfter(Timeout);
         try
         {
 #pragma warning disable VSTHRD002 // The SDK has no blocking calls, and the callers run on their own threads.
-            return request(deadline.Token).GetAwaiter().GetResult();
+            Task<T> sending = request(deadline.Token);
+            if (Task.WaitAny([sending], Timeout) < 0)
+            {
+                deadline.Cancel();
+            }
+
+            return sending.GetAwaiter().GetResult();
 #pragma warning restore VSTHRD002
         }
         catch (Exception failure) when (failure is not BackupException && !cancellation.IsCancellationRequested)

@@ -196,7 +196,10 @@ public sealed class S3Target : BackupTarget
             ArrayPool<byte>.Shared.Return(_buffer);
             try
             {
-                _ = _uploadId is null ? null : target.Send(token => target.Client.AbortMultipartUploadAsync(target._bucket, key, _uploadId, token));
+                if (_uploadId is not null)
+                {
+                    target.Send(token => target.Client.AbortMultipartUploadAsync(target._bucket, key, _uploadId, token));
+                }
             }
             catch (BackupException)
             {

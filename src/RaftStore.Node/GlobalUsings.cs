@@ -3,6 +3,7 @@ global using RaftStore.Kv;
 global using RaftStore.Kv.Commands;
 global using RaftStore.Kv.Reads;
 global using RaftStore.Kv.Store;
+global using RaftStore.Node.Supervision;
 global using RaftStore.Raft;
 global using RaftStore.Raft.Core;
 global using RaftStore.Raft.Log;

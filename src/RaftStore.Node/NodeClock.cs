@@ -47,7 +47,7 @@ public sealed class NodeClock(TimeProvider? time = null)
     /// drifts.</summary>
     public long TimeOfDayOffsetMs() => Time.GetUtcNow().ToUnixTimeMilliseconds() - NowMs;
 
-    private static long MonotonicMs(TimeProvider time) => time.GetTimestamp() / (time.TimestampFrequency / 1000);
+    internal static long MonotonicMs(TimeProvider time) => time.GetTimestamp() / (time.TimestampFrequency / 1000);
 
     /// <summary>A period during which the speed stays the same.</summary>
     private sealed record ClockSpeedPeriod(long FromSystemMs, long FromMs, double Factor)

@@ -9,6 +9,7 @@ global using RaftStore.Kv.Commands;
 global using RaftStore.Kv.Locks;
 global using RaftStore.Kv.Reads;
 global using RaftStore.Kv.Tables;
+global using RaftStore.Node.Supervision;
 global using RaftStore.Raft;
 global using RaftStore.Services;
 global using RaftStore.Services.Auth;

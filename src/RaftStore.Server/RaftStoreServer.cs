@@ -39,7 +39,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         catch
         {
             // Stops the timers that reload the certificates.
-            _ = _host.StopAsync(TimeSpan.Zero);
+            Supervisor.Start(Job.Startup, () => _host.StopAsync(TimeSpan.Zero));
             throw;
         }
 
@@ -66,6 +66,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// <summary>The server's services.</summary>
     internal IServiceProvider Services => _app.Services;
 
+    /// <inheritdoc cref="ReplicaHost.Supervisor"/>
+    internal Supervisor Supervisor => _host.Supervisor;
+
     /// <inheritdoc cref="NodeHost.WantsToRejoin"/>
     internal bool WantsToRejoin => _host.WantsToRejoin;
 
@@ -81,11 +84,12 @@ public sealed class RaftStoreServer : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(options);
 
         // Start on the thread pool, so that the server's background work does not capture the caller's synchronization context.
-        return Task.Run(
-            () => StartAsync(
-                options.ToSettings(), options.LoggerFactory, options.FileSystem ?? FileSystems.Default, null, null, cancellationToken,
-                options.ConfigureWebHost),
-            cancellationToken);
+        return Offload.RunAsync(() =>
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            IFileSystem files = options.FileSystem ?? FileSystems.Default;
+            return StartAsync(options.ToSettings(), options.LoggerFactory, files, null, null, cancellationToken, options.ConfigureWebHost);
+        });
     }
 
     /// <summary>Waits until the node has confirmed a linearizable read: the cluster has a leader, and this node has caught up.</summary>
@@ -96,8 +100,10 @@ public sealed class RaftStoreServer : IAsyncDisposable
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping);
         try
         {
+            end.Token.ThrowIfCancellationRequested();
+
             // The services resume on their caller's synchronization context, so keep the application's away from them.
-            await Task.Run(() => _node.WaitUntilReadyAsync(end.Token), end.Token).ConfigureAwait(false);
+            await Offload.RunAsync(() => _node.WaitUntilReadyAsync(end.Token)).ConfigureAwait(false);
 
             // Leave the thread that completes the node's reads. If the application blocked it, the node might never begin to serve HTTP/2.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
@@ -114,7 +120,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
     {
         foreach (TlsFiles files in _host.Certificates)
         {
-            files.Reload();
+            Supervisor.TryRun(Job.CertificateReload, files.Reload);
         }
     }
 
@@ -129,6 +135,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
     /// <summary>Like <see cref="StopAsync"/>, but does not rethrow a fatal error.</summary>
     public async ValueTask DisposeAsync() => await StopAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    /// <summary>Like <see cref="StopAsync"/>, but does not wait.</summary>
+    internal void BeginShutdown() => _host.BeginShutdown();
 
     /// <summary>Starts a standalone server, which does not share its process with a host application.</summary>
     /// <param name="onFatal">Called on the failing thread before anything is cleaned up, so the callback also works when memory has run out.</param>
@@ -151,7 +160,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
             throw;
         }
 
-        _ = server.RunBackgroundWorkAsync();
+        server.Supervisor.Start(Job.Startup, server.StartJobsAsync);
         server.Completion = server.RunAsync();
         return server;
     }
@@ -179,7 +188,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
         ClientUrls = [.. _app.Urls.Take(_settings.Listen.Length).Select(url => new Uri(url))];
         _host.UseBoundUrl(_app.Urls.First());
-        await _host.StartAsync(CancellationToken.None);
+        await _host.StartAsync();
         ServerLog.Listening(_log, string.Join(", ", _app.Urls));
         if (_settings.IsInsecure)
         {
@@ -192,28 +201,15 @@ public sealed class RaftStoreServer : IAsyncDisposable
         }
     }
 
-    private async Task RunBackgroundWorkAsync()
+    private async Task StartJobsAsync()
     {
-        try
-        {
-            NodeQuota quota = Services.GetRequiredService<NodeQuota>();
-            BackupScheduler? backups = Services.GetService<BackupScheduler>();
-            IssuerKeys issuers = Services.GetRequiredService<IssuerKeys>();
-            await _node.CatchUpAsync(Stopping);
-            backups?.Start();
-            await foreach (Task ended in Task.WhenEach(quota.RunAsync(Stopping), issuers.RunAsync(Stopping)))
-            {
-                await ended;
-            }
-        }
-        catch (OperationCanceledException) when (Stopping.IsCancellationRequested)
-        {
-            // The server is stopping.
-        }
-        catch (Exception exception)
-        {
-            _host.Fail(exception);
-        }
+        NodeQuota quota = Services.GetRequiredService<NodeQuota>();
+        BackupScheduler? backups = Services.GetService<BackupScheduler>();
+        IssuerKeys issuers = Services.GetRequiredService<IssuerKeys>();
+        await _node.CatchUpAsync(Stopping);
+        backups?.Start();
+        Supervisor.Start(Job.Quota, () => quota.RunAsync(Stopping));
+        Supervisor.Start(Job.IssuerRefresh, () => issuers.RunAsync(Stopping));
     }
 
     private async Task RunAsync()

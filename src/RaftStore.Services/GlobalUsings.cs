@@ -5,3 +5,4 @@ global using RaftStore.Kv.Commands;
 global using RaftStore.Kv.Locks;
 global using RaftStore.Kv.Reads;
 global using RaftStore.Kv.Tables;
+global using RaftStore.Node.Supervision;

@@ -6,6 +6,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Contracts;
 using RaftStore.Daemon.CommandLine;
 using RaftStore.Daemon.Recovery;
+using RaftStore.Node.Supervision;
 using RaftStore.Server;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Health;
@@ -28,6 +29,7 @@ internal static partial class Program
 
     private static bool _logsJson;
     private static bool _isOutOfMemory;
+    private static volatile Supervisor? _supervisor;
 
     private static string? NotifySocket => Environment.GetEnvironmentVariable("NOTIFY_SOCKET");
 
@@ -36,8 +38,8 @@ internal static partial class Program
     {
         // The runtime's own report of an unhandled exception needs memory, and a process that had none left has hung in it. The first handler is called
         // without any allocation, but not for every thread.
-        ExceptionHandling.SetUnhandledExceptionHandler(ExitUnhandled);
-        AppDomain.CurrentDomain.UnhandledException += (_, unhandled) => ExitUnhandled((Exception)unhandled.ExceptionObject);
+        ExceptionHandling.SetUnhandledExceptionHandler(ContainUnhandled);
+        AppDomain.CurrentDomain.UnhandledException += (_, unhandled) => ExitNow((Exception)unhandled.ExceptionObject, isUnhandled: true);
         AppDomain.CurrentDomain.FirstChanceException += ExitIfOutOfMemory;
 
         // A SIGHUP (reload) during startup must not end the process.
@@ -103,13 +105,15 @@ internal static partial class Program
             {
                 RaftStoreServer server = await RaftStoreServer.StartAsync(
                     settings, loggers, FileSystems.Default, tuning, exception => ExitNow(exception), stop.Token);
+                _supervisor = server.Supervisor;
                 using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ =>
                 {
                     ConsoleLog.Reloading(log);
                     server.ReloadCertificates();
                 });
-                _ = NotifyWhenReadyAsync(server, log);
-                await using CancellationTokenRegistration stopping = stop.Token.Register(() => _ = server.StopAsync(CancellationToken.None));
+                server.Stopping.Register(() => Notify(server.WantsToRejoin ? "STATUS=Joining the cluster again" : "STOPPING=1", log));
+                server.Supervisor.Start(Job.ReadyNotification, () => NotifyWhenReadyAsync(server, log));
+                await using CancellationTokenRegistration stopping = stop.Token.Register(server.BeginShutdown);
                 await server.Completion;
                 starts = server.WantsToRejoin;
             }
@@ -153,7 +157,6 @@ internal static partial class Program
     private static async Task NotifyWhenReadyAsync(RaftStoreServer server, ILogger log)
     {
         HealthService health = server.Services.GetRequiredService<HealthService>();
-        server.Stopping.Register(() => Notify(server.WantsToRejoin ? "STATUS=Joining the cluster again" : "STOPPING=1", log));
         HealthProblem? reported = null;
         while (NotifySocket is not null && !server.Stopping.IsCancellationRequested)
         {
@@ -224,8 +227,17 @@ internal static partial class Program
         }
     }
 
-    private static bool ExitUnhandled(Exception exception)
+    /// <summary>Our own callbacks are supervised, so this exception comes from a library's. The thread pool goes on with its next work item. Any other thread
+    /// would be gone for good, and nobody would start it again.</summary>
+    /// <returns>True if the process goes on.</returns>
+    private static bool ContainUnhandled(Exception exception)
     {
+        if (_supervisor is { } supervisor && exception is not OutOfMemoryException && Thread.CurrentThread.IsThreadPoolThread)
+        {
+            supervisor.Report(Job.Callback, exception);
+            return true;
+        }
+
         ExitNow(exception, isUnhandled: true);
         return false;
     }
@@ -244,7 +256,9 @@ internal static partial class Program
             exitCode = isUnhandled ? exitCode : failure.ExitCode;
 
             // Printing blocks forever if nobody reads the output.
+#pragma warning disable RS0030 // The process ends whatever becomes of this thread.
             Thread printer = new(() => Print(failure.Line)) { IsBackground = true };
+#pragma warning restore RS0030
             printer.Start();
             printer.Join(LastLineMs);
         }

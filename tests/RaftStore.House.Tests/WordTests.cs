@@ -6,6 +6,8 @@ namespace RaftStore.House.Tests;
 /// <summary>Words that must not occur in the checkout. They are split here, so that this file passes too.</summary>
 public sealed class WordTests
 {
+    private const string Supervisor = "src/RaftStore.Node/Supervision/Supervisor.cs";
+
     private static readonly string[] TextEndings = [".cs", ".md", ".sh", ".proto", ".csproj", ".props", ".json", ".yml", ".txt"];
 
     /// <summary>Reminders and unfinished bodies.</summary>
@@ -23,6 +25,11 @@ public sealed class WordTests
     /// <summary>The time of day, which anybody can change: no decision may depend on it.</summary>
     private static readonly Regex WallClock = new(@"\bDateTime(Offset)?\b");
 
+    private static readonly Regex RealClock = new(@"\b(Stopwatch|TickCount(64)?|SystemMs|DateTime(Offset)?\.(Utc)?Now|Thread\.Sleep)\b");
+
+    /// <summary>The analyzers report a task that nobody awaits, unless it is discarded. A cancellation runs all its callbacks in any case.</summary>
+    private static readonly Regex DiscardsTask = new(@"\b_ = (?!await\b)[^;]*((?<!\.Cancel)Async|ContinueWith)\b");
+
     /// <summary>Code that would make TLS accept any certificate.</summary>
     private static readonly Regex SkipsCertificates = new(@"\b(\w*Certificate(Custom)?ValidationCallback|DangerousAcceptAny\w*)\b");
 
@@ -37,8 +44,43 @@ public sealed class WordTests
     {
         string[] files = [.. Repository.Files(".cs").Where(path => path.StartsWith(directory))];
 
+        // The supervisor's clock only passes it on.
         Assert.NotEmpty(files);
-        Rule.AssertNone(Find(files, WallClock, codeOnly: true));
+        Rule.AssertNone(Find(files.Except([Supervisor]), WallClock, codeOnly: true));
+    }
+
+    // The analyzer has one list for a whole project, and the rest of this one needs the real clock. The simulator itself notices a real timer or thread.
+    [Theory]
+    [InlineData("Bootstrap/")]
+    [InlineData("Limits/")]
+    [InlineData("Hosting/AddressPublisher")]
+    [InlineData("Hosting/OlderCopyGuard")]
+    [InlineData("Hosting/ReplicaHost")]
+    [InlineData("Transport/DuplicateGuard")]
+    [InlineData("Transport/PeerDirectory")]
+    public void SimulatedPartsOfCluster_RealClock_IsNeverUsed(string prefix)
+    {
+        string[] files = [.. Repository.Files(".cs").Where(path => path.StartsWith($"src/RaftStore.Cluster/{prefix}"))];
+
+        Assert.NotEmpty(files);
+        Rule.AssertNone(Find(files, RealClock, codeOnly: true));
+    }
+
+    [Theory]
+    [InlineData("RaftStore.Storage")]
+    [InlineData("RaftStore.Kv")]
+    [InlineData("RaftStore.Node")]
+    [InlineData("RaftStore.Cluster")]
+    [InlineData("RaftStore.Backup")]
+    [InlineData("RaftStore.Services")]
+    [InlineData("RaftStore.Server")]
+    [InlineData("raftstore")]
+    public void ServerProjects_WorkWithoutAnOwner_IsBanned(string project)
+    {
+        IEnumerable<string> files = Repository.Files(".cs").Where(path => path.StartsWith($"src/{project}/"));
+
+        Assert.Contains("BannedSymbols.Supervised.txt", Repository.Read($"src/{project}/{project}.csproj"));
+        Rule.AssertNone(Find(files.Except([Supervisor]), DiscardsTask, codeOnly: true));
     }
 
     [Fact]

@@ -223,6 +223,7 @@ internal static class CoveragePoints
         "server waited for a client that did not read",
         "stalled client evicted",
         "store had thousands of keys",
+        "supervised job failed",
         "time found its revision",
         "time in doubt after a wrong clock",
         "undo took back one revision",

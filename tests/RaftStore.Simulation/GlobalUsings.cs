@@ -4,6 +4,7 @@ global using RaftStore.Kv;
 global using RaftStore.Kv.Reads;
 global using RaftStore.Node;
 global using RaftStore.Node.Recovery;
+global using RaftStore.Node.Supervision;
 global using RaftStore.Raft;
 global using RaftStore.Raft.Log;
 global using RaftStore.Raft.Membership;

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using RaftStore.Node;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
+using RaftStore.Node.Supervision;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Roles;
@@ -37,7 +38,8 @@ internal sealed class InProcessCluster : IDisposable
             RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions(), NodeClock.SystemMs, Microseconds);
             var options = new NodeOptions { Cluster = cluster, Raft = new RaftOptions { Id = id, Seed = (ulong)(i + 1) } };
             _replicas[i] = new Node.Runtime.Replica(options, recovered.Start, new Network(this, id));
-            _runtimes[i] = new NodeRuntime(_replicas[i], recovered.Start.Log, exception => _fatal ??= exception);
+            Supervisor supervisor = new(time: null, exception => _fatal ??= exception, (_, exception) => _fatal ??= exception);
+            _runtimes[i] = new NodeRuntime(_replicas[i], recovered.Start.Log, supervisor);
             _owned.Add(recovered.Log);
             _owned.Add(directory);
         }

@@ -9,6 +9,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Node;
+using RaftStore.Node.Supervision;
 
 namespace RaftStore.Backup.EtcdFiles;
 
@@ -52,7 +53,7 @@ public static class EtcdSnapshotWriter
 
                 ReadOnlyMemory<byte> filled = piece.WrittenMemory;
                 await hashing;
-                hashing = Task.Run(() => hash.AppendData(filled.Span), CancellationToken.None);
+                hashing = Offload.RunAsync(() => hash.AppendData(filled.Span));
                 await send(filled);
                 (piece, spare) = (spare, piece);
             }

@@ -14,8 +14,7 @@ internal sealed class AsyncResetEvent(TimeProvider time)
     /// <summary>Waits until the event is set, or until the timeout.</summary>
     public async Task WaitAsync(long timeoutMs)
     {
-        TaskCompletionSource woken = _woken;
-        await using ITimer timer = time.CreateTimer(_ => woken.TrySetResult(), null, TimeSpan.FromMilliseconds(timeoutMs), Timeout.InfiniteTimeSpan);
-        await woken.Task;
+        Task waiting = _woken.Task.WaitAsync(TimeSpan.FromMilliseconds(timeoutMs), time);
+        await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
     }
 }

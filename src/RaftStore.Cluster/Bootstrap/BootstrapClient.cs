@@ -86,7 +86,7 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
             {
                 AsyncResetEvent changed = new(environment.Time);
                 _changes.Add(changed);
-                environment.Start(() => DialAsync(other, changed));
+                environment.Start(Job.Discovery, () => DialAsync(other, changed));
             }
         }
     }

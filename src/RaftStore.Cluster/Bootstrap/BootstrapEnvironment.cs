@@ -7,22 +7,30 @@ namespace RaftStore.Cluster.Bootstrap;
 /// class must never leave its <see cref="SynchronizationContext"/>.</summary>
 /// <param name="Peers">The limits, counters and log of the peer connections.</param>
 /// <param name="NextRandom">Returns unpredictable random numbers. Thread-safe.</param>
-/// <param name="Fail">Called if a fatal error prevents this node from forming or joining a cluster. The callback must not block.</param>
-internal sealed record BootstrapEnvironment(IBootstrapNetwork Network, PeerNetwork Peers, TimeProvider Time, Func<ulong> NextRandom, Action<Exception> Fail)
+internal sealed record BootstrapEnvironment(IBootstrapNetwork Network, PeerNetwork Peers, Supervisor Supervisor, Func<ulong> NextRandom)
 {
+    public TimeProvider Time => Supervisor.Time;
+
     /// <summary>Monotonic milliseconds.</summary>
-    public long NowMs => (long)Time.GetElapsedTime(0).TotalMilliseconds;
+    public long NowMs => Supervisor.NowMs;
 
     /// <summary>The environment of a real node.</summary>
-    public static BootstrapEnvironment OfSystem(PeerNetwork peers, TimeProvider time, string? joinTokenFile, Action<Exception> fail) => new(
-        new SocketBootstrapNetwork(peers.Sockets, joinTokenFile), peers, time,
-        () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))), fail);
+    public static BootstrapEnvironment OfSystem(PeerNetwork peers, Supervisor supervisor, string? joinTokenFile) => new(
+        new SocketBootstrapNetwork(peers.Sockets, joinTokenFile), peers, supervisor,
+        () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
 
     /// <summary>A random number from 0 to below 1, for jitter.</summary>
     public double NextFraction() => NextRandom() % 1000 / 1000.0;
 
-    /// <summary>Runs work in the background. No part of it runs under the caller's locks, and any exception is fatal.</summary>
-    public void Start(Func<Task> work) => _ = RunAsync(work);
+    /// <summary>Starts a job. No part of it runs under the caller's locks.</summary>
+    public void Start(Job job, Func<Task> run) => Supervisor.Start(job, async () =>
+    {
+        await Task.Yield();
+        await run();
+    });
+
+    /// <summary>Stops the node, because it cannot form or join a cluster. Does not block.</summary>
+    public void Fail(Exception failure) => Supervisor.Report(Job.Startup, failure);
 
     /// <summary>Probes an address, and gives up after <paramref name="limitMs"/> even if the resolver hangs.</summary>
     public async Task<ProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs, int limitMs)
@@ -35,19 +43,6 @@ internal sealed record BootstrapEnvironment(IBootstrapNetwork Network, PeerNetwo
         catch (TimeoutException)
         {
             return new ProbeResult(address, null, "no response in time");
-        }
-    }
-
-    private async Task RunAsync(Func<Task> work)
-    {
-        await Task.Yield();
-        try
-        {
-            await work();
-        }
-        catch (Exception e)
-        {
-            Fail(e);
         }
     }
 }

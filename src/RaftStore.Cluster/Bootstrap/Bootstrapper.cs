@@ -104,7 +104,7 @@ internal sealed class Bootstrapper : IDisposable
         else
         {
             _bootstrap!.Start(OnBootstrapped);
-            _environment.Start(WaitToBeAddedAsync);
+            _environment.Start(Job.Discovery, WaitToBeAddedAsync);
         }
     }
 
@@ -284,7 +284,7 @@ internal sealed class Bootstrapper : IDisposable
         JoinClient join = new(_settings, instance, () => _joinUrls, _environment, _log);
         _state.Joining(instance);
         Volatile.Write(ref _join, join);
-        _environment.Start(async () =>
+        _environment.Start(Job.Startup, async () =>
         {
             if (await join.RunAsync() is { } taken && TryWriteJoinedIdentity(taken))
             {
@@ -310,7 +310,7 @@ internal sealed class Bootstrapper : IDisposable
     }
 
     /// <summary>Continues in the background, because the caller has to serve other initial members.</summary>
-    private void OnBootstrapped(BootstrapStep step) => _environment.Start(async () =>
+    private void OnBootstrapped(BootstrapStep step) => _environment.Start(Job.Startup, async () =>
     {
         if (step.Action == BootstrapAction.Formed)
         {

@@ -45,7 +45,7 @@ internal sealed class DiscoveryClient(DiscoveryTarget target, PeerIdentity self,
     public void Start(Action<DiscoveryStep>? conclude)
     {
         _conclude = conclude;
-        environment.Start(RunAsync);
+        environment.Start(Job.Discovery, RunAsync);
     }
 
     /// <summary>Ends the search, because this node has a cluster. Later discovery rounds run only on request (see <see cref="Want"/>).</summary>

@@ -18,7 +18,7 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
     private DnsServerResolver? _resolver;
 
     /// <inheritdoc/>
-    public Task<string[]> ResolveAsync(DiscoveryTarget target) => OnOwnThreadAsync<string[]>(() =>
+    public Task<string[]> ResolveAsync(DiscoveryTarget target) => Offload.RunBlockingAsync<string[]>(() =>
     {
         if (target.Server is { } server)
         {
@@ -31,7 +31,7 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
 
     /// <inheritdoc/>
     public Task<PeerProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs) =>
-        OnOwnThreadAsync(() => PeerProbeResult.Ask(asker, address, timeoutMs, sockets));
+        Offload.RunBlockingAsync(() => PeerProbeResult.Ask(asker, address, timeoutMs, sockets));
 
     /// <inheritdoc/>
     public async Task<ProbedNode?> IdentifyAsync(string url, int timeoutMs)
@@ -56,7 +56,7 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
     }
 
     /// <inheritdoc/>
-    public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) => OnOwnThreadAsync<IBootstrapConnection>(() =>
+    public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) => Offload.RunBlockingAsync<IBootstrapConnection>(() =>
     {
         PeerSocket socket = sockets.Connect(address, timeoutMs);
         try
@@ -111,13 +111,9 @@ internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinTo
         return token.Length > 0 ? token : throw new HttpRequestException($"--join-token-file {path} is empty");
     }
 
-    /// <summary>Peer sockets and resolvers block, so each call gets its own thread and leaves the thread pool free for requests.</summary>
-    private static Task<T> OnOwnThreadAsync<T>(Func<T> call) =>
-        Task.Factory.StartNew(call, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-
     private sealed class Connection(PeerSocket socket) : IBootstrapConnection
     {
-        public Task<byte[]?> AskAsync(byte[] message, int maxResponseBytes, int timeoutMs) => OnOwnThreadAsync(() =>
+        public Task<byte[]?> AskAsync(byte[] message, int maxResponseBytes, int timeoutMs) => Offload.RunBlockingAsync(() =>
         {
             socket.SendAll(HandshakeFrames.Encode(message), timeoutMs);
             return HandshakeFrames.Read(socket, maxResponseBytes, timeoutMs);

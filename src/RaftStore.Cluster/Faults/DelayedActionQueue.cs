@@ -16,11 +16,7 @@ internal sealed class DelayedActionQueue : IDisposable
     private long _bytes;
     private bool _isStopped;
 
-    public DelayedActionQueue()
-    {
-        _thread = new Thread(Run) { IsBackground = true, Name = "raftstore-delays" };
-        _thread.Start();
-    }
+    public DelayedActionQueue(Supervisor supervisor) => _thread = supervisor.StartThread(Job.FaultInjection, "raftstore-delays", Run);
 
     /// <summary>Schedules an action.</summary>
     /// <param name="delayMs">The delay in milliseconds.</param>

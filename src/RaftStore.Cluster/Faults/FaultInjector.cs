@@ -9,10 +9,10 @@ namespace RaftStore.Cluster.Faults;
 /// injector wraps the node's interfaces, so the node is unaware of the faults.</summary>
 /// <remarks>Connections stay open, so the peer sees only silence, as in a network partition. Only <see cref="Reset"/> closes them.</remarks>
 /// <param name="meter">Counts delayed frames that turn out to be invalid when they are delivered.</param>
-internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter, ILogger log) : IDisposable
+internal sealed class FaultInjector(NodeClock clock, PeerCounterCollector meter, Supervisor supervisor, ILogger log) : IDisposable
 {
     private readonly Lock _gate = new();
-    private readonly DelayedActionQueue _delays = new();
+    private readonly DelayedActionQueue _delays = new(supervisor);
     private FaultPlan _plan = FaultPlan.None;
     private NodeRuntime? _runtime; // under _gate
     private PeerTransport? _transport;

@@ -4,7 +4,7 @@ using RaftStore.Cluster.Transport;
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>What the management of members needs from a node, beyond its replica. Thread-safe.</summary>
-internal abstract class MemberHost(ServerSettings settings, TimeProvider time) : ReplicaHost(settings, time)
+internal abstract class MemberHost(ServerSettings settings, TimeProvider? time) : ReplicaHost(settings, time)
 {
     /// <summary>Probes a peer address to learn which node listens on it.</summary>
     /// <param name="peer">The address, as host:port.</param>

@@ -3,7 +3,6 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
-using RaftStore.Node.Threads;
 
 namespace RaftStore.Cluster.Hosting;
 
@@ -31,7 +30,8 @@ internal sealed class MemoryMonitor : IDisposable
     private readonly MemoryBudget _budget;
     private readonly IProcessTuning? _tuning;
     private readonly ILogger _log;
-    private readonly PeriodicThread _thread;
+    private volatile bool _isStopped;
+    private int _intervalMs = IntervalMs;
     private bool _isLow;
     private long _warnedQuotaBytes;
     private long _nextCollectionMs;
@@ -45,14 +45,19 @@ internal sealed class MemoryMonitor : IDisposable
     /// <summary>Starts monitoring.</summary>
     /// <param name="tuning">Null if the server is embedded in another application and shares that application's heap. If null, the monitor never forces a
     /// garbage collection, and measures only the store's memory.</param>
-    public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, ILogger log)
+    public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, Supervisor supervisor, ILogger log)
     {
-        (_replica, _budget, _tuning, _log) = (replica, budget, tuning, log);
-        _thread = new PeriodicThread("raftstore-memory", IntervalMs, Check);
+        _replica = replica;
+        _budget = budget;
+        _tuning = tuning;
+        _log = log;
+
+        // A timer would wake several threads for each check, and would fire late while the thread pool is busy.
+        supervisor.StartThread(Job.MemoryMonitor, "raftstore-memory", Run);
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _thread.Dispose();
+    public void Dispose() => _isStopped = true;
 
     /// <summary>Whether memory is low. To avoid flapping, the low-memory state ends only when usage is well below the threshold.</summary>
     /// <param name="limits">The cluster's settings; null while the node has no state.</param>
@@ -68,6 +73,16 @@ internal sealed class MemoryMonitor : IDisposable
     internal static bool MayCollectInBackground(MemoryBudget budget, long residentBytes, long lastPauseMs) =>
         lastPauseMs >= LongPauseMs && residentBytes < budget.TotalBytes / 8 * 9;
 
+    private void Run()
+    {
+        Thread.Sleep(_intervalMs);
+        while (!_isStopped)
+        {
+            Check();
+            Thread.Sleep(_intervalMs);
+        }
+    }
+
     private void Check()
     {
         long storeBytes = _replica.StoreMemoryBytes;
@@ -82,9 +97,8 @@ internal sealed class MemoryMonitor : IDisposable
             Log(storeBytes + _liveHeapBytes);
         }
 
-        // The first check may run before the constructor has stored the thread.
         long bytes = storeBytes + GC.GetTotalAllocatedBytes();
-        _thread?.IntervalMs = _isLow || Math.Abs(bytes - _checkedBytes) >= IdleBytes ? IntervalMs : IdleIntervalMs;
+        _intervalMs = _isLow || Math.Abs(bytes - _checkedBytes) >= IdleBytes ? IntervalMs : IdleIntervalMs;
         _checkedBytes = bytes;
     }
 

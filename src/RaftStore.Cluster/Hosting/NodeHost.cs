@@ -60,7 +60,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <summary>Prepares a node; touches neither disk nor network.</summary>
     /// <param name="onFatal">Called at most once, from any thread, when the node has failed and sends nothing more.</param>
     public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<Exception> onFatal)
-        : base(settings, TimeProvider.System)
+        : base(settings, time: null)
     {
         _settings = settings;
         _onFatal = onFatal;
@@ -70,9 +70,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
         ILogger security = loggers.CreateLogger("RaftStore.Security");
         ClientCertificates = settings.Tls is { } forClients
-            ? new TlsFiles(forClients, "clients", (next, current) => CertificateChecks.ForClients(next, current, settings), security) : null;
+            ? new TlsFiles(forClients, "clients", (next, current) => CertificateChecks.ForClients(next, current, settings), Supervisor, security) : null;
         PeerCertificates = settings.PeerTls is { } forPeers
-            ? new TlsFiles(forPeers, "nodes", (next, _) => CertificateChecks.ForPeers(next, settings), security) : null;
+            ? new TlsFiles(forPeers, "nodes", (next, _) => CertificateChecks.ForPeers(next, settings), Supervisor, security) : null;
 
         // Leave time for several keep-alives, even with a very short election timeout.
         PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
@@ -81,7 +81,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         if (settings.InjectsFaults)
         {
             ILogger faultLog = loggers.CreateLogger("RaftStore.Faults");
-            Faults = new FaultInjector(Clock, _network.Sockets.Meter, faultLog);
+            Faults = new FaultInjector(Clock, _network.Sockets.Meter, Supervisor, faultLog);
             FaultLog.Enabled(faultLog);
         }
     }
@@ -197,7 +197,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <exception cref="DataDirectoryException">The directory cannot be used.</exception>
     /// <exception cref="StorageIoException">The disk refused an operation.</exception>
     /// <exception cref="IOException">The peer address cannot be bound.</exception>
-    public Task StartAsync(CancellationToken cancellation) => Task.Run(Start, cancellation);
+    public Task StartAsync() => Offload.RunAsync(Start);
 
     /// <summary>Sets the advertised URL to the bound URL if <c>--listen</c> specified port 0. Call this method before <see cref="StartAsync"/>.</summary>
     public void UseBoundUrl(string url)
@@ -212,15 +212,8 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     public void BeginShutdown()
     {
         _progress.Abandon();
-        try
-        {
-            _shutdown.Cancel();
-        }
-        catch (AggregateException failures)
-        {
-            // All callbacks have run. An exception from an embedding program's callback must not crash the node's thread and the process.
-            _log.LogError(failures, "A callback failed while the node began to stop.");
-        }
+        Supervisor.BeginShutdown();
+        Cancel(_shutdown);
     }
 
     /// <inheritdoc cref="PeerDirectory.VersionOf"/>
@@ -236,7 +229,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     {
         lock (_gate)
         {
-            return _transfer ??= Task.Run(TransferOnceAsync);
+            return _transfer ??= Offload.RunAsync(TransferOnceAsync);
         }
     }
 
@@ -278,12 +271,18 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     {
         lock (_gate)
         {
-            return _stopping ??= Task.Run(() => Stop(limit));
+            return _stopping ??= Offload.RunAsync(() => Stop(limit));
         }
     }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await StopAsync(DisposeLimit).ConfigureAwait(false);
+
+    /// <inheritdoc/>
+    protected override void LogFailure(Job job, Exception failure) => NodeLog.JobFailed(_log, job.Name, failure);
+
+    /// <summary>The callbacks belong to connections, or to an embedding program. All of them run, even if one throws.</summary>
+    private void Cancel(CancellationTokenSource source) => Supervisor.TryRun(Job.Callback, source.Cancel);
 
     private void Start()
     {
@@ -298,10 +297,10 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             OldKeys = _settings.DataKeyFile is null ? null : new OldKeyFinder(_directory);
             NodeIdentity? identity = CheckedIdentity(_directory, initialMembers);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
-            BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(_network, Time, _settings.JoinTokenFile, Fail);
+            BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(_network, Supervisor, _settings.JoinTokenFile);
             Bootstrapper bootstrapper = new(_settings, _directory, identity, initialMembers, environment, _log, formed => Run(formed, environment));
             Volatile.Write(ref _bootstrapper, bootstrapper);
-            _listener = new PeerListener(_settings.PeerListen, bootstrapper.Acceptor, _network.Limits, _network.Sockets, _network.Log, Fail);
+            _listener = new PeerListener(_settings.PeerListen, bootstrapper.Acceptor, _network.Limits, _network.Sockets, Supervisor, _network.Log);
             PeerAddress = _listener.Address;
             if (isFormed)
             {
@@ -390,7 +389,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             try
             {
                 running = RunningNode.Start(_settings, Files, _directory!, identity, _bootstrapper!.AddressesToTry,
-                    new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer), _progress, Fail, Removed);
+                    new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer, Supervisor), _progress, Removed);
             }
             catch (OperationCanceledException) when (_progress.IsAbandoned)
             {
@@ -400,13 +399,13 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             PeerTransport transport = running.Transport;
             ForeignNodeFinder finder = new(_settings, transport.Self, () => transport.Members, transport.HasConnectionFrom, environment, _log);
             Volatile.Write(ref _foreignNodes, finder);
-            environment.Start(() => finder.RunAsync(Stopping));
+            environment.Start(Job.Discovery, () => finder.RunAsync(Stopping));
 
             // The node dials as soon as it runs, so it can be refused before Fail knows which node to halt.
             Interlocked.Exchange(ref _running, running);
-            if (Volatile.Read(ref _failure) is { } early)
+            if (Volatile.Read(ref _failure) is not null)
             {
-                running.Halt(early);
+                running.Halt();
             }
 
             _bootstrapper.Enter(transport);
@@ -421,19 +420,24 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             return;
         }
 
-        if (_settings.IsReadReplica)
+        // Do not rejoin if an operator removed this read replica. The leader automatically removes only disconnected read replicas. A replica that received
+        // its own removal entry was connected, so an operator must have removed it.
+        WantsToRejoin = _settings.IsReadReplica && Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
+        try
         {
-            // Do not rejoin if an operator removed this read replica. The leader automatically removes only disconnected read replicas. A replica that received
-            // its own removal entry was connected, so an operator must have removed it.
-            WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
-            NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
+            if (_settings.IsReadReplica)
+            {
+                NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
+            }
+            else
+            {
+                NodeLog.RemovedFromCluster(_log, source);
+            }
         }
-        else
+        finally
         {
-            NodeLog.RemovedFromCluster(_log, source);
+            BeginShutdown();
         }
-
-        BeginShutdown();
     }
 
     /// <inheritdoc/>
@@ -447,9 +451,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         Exception failure = OlderCopyGuard.Shows(exception) ? OlderCopyGuard.Refuse(_directory!, _settings, exception) : exception;
         try
         {
-            _failed.Cancel();
+            Cancel(_failed);
             _listener?.Dispose();
-            Running?.Halt(failure);
+            Running?.Halt();
 
             // Log a stack trace only for bugs. A storage error's message tells the operator what to do, and a stack trace would distract from it.
             NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
@@ -458,10 +462,9 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 ReportOlderCopy(identity);
             }
         }
-        catch (Exception secondary) when (secondary is OutOfMemoryException or AggregateException or ObjectDisposedException)
+        catch (Exception)
         {
-            // _onFatal must run even if the cleanup above fails, as it does once the node is closed. Token cancellation and loggers wrap callback exceptions
-            // in an AggregateException.
+            // _onFatal must run even if the cleanup above fails, as it does without memory, with a broken logger, or once the node is closed.
         }
 
         _onFatal(failure);
@@ -519,6 +522,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <summary>Closes everything in reverse order; the directory lock is released last.</summary>
     private void Close()
     {
+        Supervisor.BeginShutdown();
         _bootstrapper?.Dispose();
         _listener?.Dispose();
         Running?.Dispose();

@@ -35,6 +35,9 @@ internal static partial class NodeLog
     [LoggerMessage(2207, LogLevel.Critical, "The node has failed and stops: {Reason}")]
     public static partial void Fatal(ILogger log, string reason, Exception? exception);
 
+    [LoggerMessage(2208, LogLevel.Error, "Unexpected error in '{Job}'. The node goes on. Please report this, with the stack trace")]
+    public static partial void JobFailed(ILogger log, string job, Exception exception);
+
     [LoggerMessage(2300, LogLevel.Information, "{Role} in term {Term} (commit index {CommitIndex}, durable index {DurableIndex})")]
     public static partial void RoleChanged(ILogger log, RaftRole role, long term, long commitIndex, long durableIndex);
 

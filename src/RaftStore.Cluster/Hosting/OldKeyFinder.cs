@@ -22,7 +22,7 @@ internal sealed class OldKeyFinder(DataDirectory directory)
         {
             if (_search is null or { IsFaulted: true } or { IsCompletedSuccessfully: true, Result.Length: > 0 })
             {
-                _search = Task.Run(directory.FindOldKeys);
+                _search = Offload.RunBlockingAsync(directory.FindOldKeys);
             }
 
             search = _search;

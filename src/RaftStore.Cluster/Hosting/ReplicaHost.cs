@@ -10,19 +10,30 @@ namespace RaftStore.Cluster.Hosting;
 
 /// <summary>What the services need from a node: its replica, its clock and its memory budget. <see cref="NodeHost"/> provides them on a real machine, and the
 /// simulator on a simulated one. Thread-safe.</summary>
-/// <param name="time">The source of all clocks and timers.</param>
-internal abstract class ReplicaHost(ServerSettings settings, TimeProvider time)
+internal abstract class ReplicaHost
 {
     /// <summary>The running waits for the loss of the leader, by their duration. Each caller uses one fixed duration.</summary>
     private readonly Dictionary<int, Task> _leaderLosses = [];
 
-    private readonly int _electionTimeoutMs = settings.MinElectionTimeoutMs;
+    private readonly int _electionTimeoutMs;
 
-    /// <summary>The source of all clocks and timers.</summary>
-    public TimeProvider Time { get; } = time;
+    /// <param name="time">The machine's clock; null for the real one.</param>
+    protected ReplicaHost(ServerSettings settings, TimeProvider? time)
+    {
+        _electionTimeoutMs = settings.MinElectionTimeoutMs;
+        Supervisor = new Supervisor(time, Fail, LogFailure);
+        Clock = new NodeClock(Time);
+        Budget = new MemoryBudget(settings.MaxMemoryBytes, Supervisor);
+    }
+
+    /// <summary>Starts all tasks, threads and timers.</summary>
+    public Supervisor Supervisor { get; }
+
+    /// <summary>The source of all clocks, delays and timeouts.</summary>
+    public TimeProvider Time => Supervisor.Time;
 
     /// <summary>The node's clock. All deadlines passed to the node refer to this clock.</summary>
-    public NodeClock Clock { get; } = new(time);
+    public NodeClock Clock { get; }
 
     /// <summary>This machine's time of day, in milliseconds since 1970. It may be wrong, and it may step.</summary>
     public long UnixTimeMs => Time.GetUtcNow().ToUnixTimeMilliseconds();
@@ -31,7 +42,7 @@ internal abstract class ReplicaHost(ServerSettings settings, TimeProvider time)
     public long LeaderTimeMs => Clock.NowMs + (Replica?.LeaderTimeOffsetMs ?? 0);
 
     /// <summary>How the node's memory is divided.</summary>
-    public MemoryBudget Budget { get; } = new(settings.MaxMemoryBytes, time);
+    public MemoryBudget Budget { get; }
 
     /// <summary>Cancelled when the server begins to shut down. Requests may still be in progress when this token is cancelled.</summary>
     public abstract CancellationToken Stopping { get; }
@@ -98,6 +109,9 @@ internal abstract class ReplicaHost(ServerSettings settings, TimeProvider time)
                 _leaderLosses.GetValueOrDefault(durationMs) is { IsCompleted: false } running ? running : WaitForLeaderLossAsync(durationMs);
         }
     }
+
+    /// <summary>Logs a failure that the node survives.</summary>
+    protected abstract void LogFailure(Job job, Exception failure);
 
     private async Task WaitForLeaderLossAsync(int durationMs)
     {

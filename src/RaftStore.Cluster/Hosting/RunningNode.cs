@@ -39,7 +39,7 @@ internal sealed class RunningNode : IDisposable
         _runtime = runtime;
         _log = log;
         _statusLogger = new StatusLogger(replica, transport.NameOf, settings, dependencies.Log, onRemoved);
-        _memory = new MemoryMonitor(replica, dependencies.Budget, dependencies.Tuning, dependencies.Log);
+        _memory = new MemoryMonitor(replica, dependencies.Budget, dependencies.Tuning, dependencies.Supervisor, dependencies.Log);
         _faults = dependencies.Faults;
         _directory = settings.DataPath;
     }
@@ -59,16 +59,16 @@ internal sealed class RunningNode : IDisposable
     /// <param name="addressesOf">Returns the addresses to try for a member. Called before every connection attempt.</param>
     /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
-    /// <param name="onFatal">Called once if the node fails.</param>
     /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal. The argument says how the node learned of the
     /// removal.</param>
     /// <exception cref="DataDirectoryException">The data directory is corrupt.</exception>
     public static RunningNode Start(
         ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<Member, IReadOnlyList<string>> addressesOf,
-        NodeDependencies dependencies, StartupProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
+        NodeDependencies dependencies, StartupProgress progress, Action<string> onRemoved)
     {
         Stopwatch watch = Stopwatch.StartNew();
-        (PeerNetwork network, NodeClock clock, ActiveClientCounter clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _) = dependencies;
+        (PeerNetwork network, NodeClock clock, ActiveClientCounter clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _, _) = dependencies;
+        Supervisor supervisor = dependencies.Supervisor;
         RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxRetainedBytes = settings.KeptLogBytes }, clock.NowMs,
             NowMicroseconds, progress.Take, ReplayedLogCacheBytes);
         try
@@ -81,11 +81,11 @@ internal sealed class RunningNode : IDisposable
             };
             Replica? started = null;
             PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
-                addressesOf, network.Limits, network.Sockets, network.Log);
+                addressesOf, network.Limits, network.Sockets, supervisor, network.Log);
             NodeOptions options = MakeOptions(settings, directory.Identity!, budget, clock, dependencies.Observer);
             Replica replica = new(options, recovered.Start, faults?.Over(transport) ?? transport);
             Volatile.Write(ref started, replica);
-            NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients, dependencies.Tuning);
+            NodeRuntime runtime = new(replica, recovered.Start.Log, supervisor, clock, clients, dependencies.Tuning);
             faults?.Drive(runtime);
             RunningNode running = new(identity, replica, transport, runtime, recovered.Log, dependencies, settings, onRemoved);
             runtime.Start();
@@ -93,13 +93,13 @@ internal sealed class RunningNode : IDisposable
             {
                 Disconnected = replica.PeerDisconnected,
                 Down = replica.PeerDown,
-                RefusedAsDuplicate = onFatal,
+                RefusedAsDuplicate = refusal => supervisor.Report(Job.Startup, refusal),
             };
             transport.Start(callbacks, replica.Status.Configuration);
-            _ = Task.Run(() => running._statusLogger.RunAsync(onFatal));
+            supervisor.Start(Job.StatusLog, () => Offload.RunAsync(running._statusLogger.RunAsync));
             AddressPublisher addresses = new(replica, clock, self,
                 (address, timeoutMs) => PeerProbeResult.AskAsync(self, address, timeoutMs, network.Sockets), log);
-            _ = Task.Run(addresses.RunAsync);
+            supervisor.Start(Job.AddressUpdate, () => Offload.RunAsync(addresses.RunAsync));
             NodeLog.Running(log, identity.Name, identity.Node, identity.Cluster, recovered.Found.HardState.Term, LastIndexOf(recovered.Found));
             return running;
         }
@@ -122,9 +122,9 @@ internal sealed class RunningNode : IDisposable
     }
 
     /// <summary>Stops the node's threads and closes its connections after a fatal error. Does not block, so any thread may call this method.</summary>
-    public void Halt(Exception failure)
+    public void Halt()
     {
-        _runtime.Fail(failure);
+        _runtime.Halt();
         Transport.Close();
     }
 
@@ -159,6 +159,7 @@ internal sealed class RunningNode : IDisposable
             Cluster = identity.Cluster,
             Placement = new Placement(settings.Zone, settings.LeaderPriority),
             Observer = observer,
+            Time = clock.Time,
             TimeOfDayOffsetMs = clock.TimeOfDayOffsetMs,
             SnapshotLogBytes = settings.SnapshotLogBytes,
             MaxInputBytes = budget.QueuedBytes,
@@ -191,4 +192,4 @@ internal sealed class RunningNode : IDisposable
 /// <param name="Log">The node's own log.</param>
 internal sealed record NodeDependencies(
     PeerNetwork Network, NodeClock Clock, ActiveClientCounter Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget, IProcessTuning? Tuning,
-    INodeObserver? Observer);
+    INodeObserver? Observer, Supervisor Supervisor);

@@ -60,19 +60,11 @@ internal sealed class StatusLogger
     public ClusterTimeline Timeline { get; } = new();
 
     /// <summary>Logs until the node stops.</summary>
-    /// <param name="onFatal">Called if logging fails. The node must then stop, because it would no longer notice its own removal.</param>
-    public async Task RunAsync(Action<Exception> onFatal)
+    public async Task RunAsync()
     {
-        try
+        while (await _replica.WaitUntilAsync(Check, isBackground: true))
         {
-            while (await _replica.WaitUntilAsync(Check, isBackground: true))
-            {
-                await Task.Delay(IntervalMs);
-            }
-        }
-        catch (Exception failure)
-        {
-            onFatal(failure);
+            await Task.Delay(IntervalMs);
         }
     }
 
@@ -82,6 +74,13 @@ internal sealed class StatusLogger
     {
         NodeStatus before = _seen;
         _seen = _replica.Status;
+
+        // This comes first, so that no failure below can hide it.
+        if (_seen.IsRemoved)
+        {
+            _onRemoved($"according to an entry up to {_seen.AppliedIndex} of its own log");
+        }
+
         if (!ReferenceEquals(before, _seen))
         {
             NoteChanges(before, _seen);
@@ -265,10 +264,6 @@ internal sealed class StatusLogger
             members.IsJoint ? "; a change of voters is under way" : "",
             now.Term,
             now.AppliedIndex);
-        if (now.IsRemoved)
-        {
-            _onRemoved($"according to an entry up to {now.AppliedIndex} of its own log");
-        }
     }
 
     private static string Describe(Member member)

@@ -13,20 +13,27 @@ internal sealed class MemoryBudget
     private long _maxValueBytes;
 
     /// <summary>Divides the memory of a node whose store is empty.</summary>
-    public MemoryBudget(long totalBytes, TimeProvider time)
+    public MemoryBudget(long totalBytes, Supervisor supervisor)
     {
-        (TotalBytes, Time) = (totalBytes, time);
+        TotalBytes = totalBytes;
+        Supervisor = supervisor;
 
         // A request is quickly sent again, and it cannot wait long for memory. So a stalled request gives way sooner than a stalled response.
-        Requests = new(time, SharedPool, stallTimeoutMs: 300) { ThresholdFactor = 7, Reserve = (1.0 / 8, 0), ServesNewestFirst = true, AllowsBursts = true };
-        Responses = new(time, SharedPool);
-        SendBuffers = new(time, SharedPool) { AllowsBursts = true };
+        Requests = new(supervisor, SharedPool, stallTimeoutMs: 300)
+        {
+            ThresholdFactor = 7,
+            Reserve = (1.0 / 8, 0),
+            ServesNewestFirst = true,
+            AllowsBursts = true,
+        };
+        Responses = new(supervisor, SharedPool);
+        SendBuffers = new(supervisor, SharedPool) { AllowsBursts = true };
 
         // A watch that holds changes from history may be waiting for its time slice, and not for its client.
-        Watches = new(time, SharedPool, stallTimeoutMs: 20_000);
+        Watches = new(supervisor, SharedPool, stallTimeoutMs: 20_000);
 
         // Idle watches are never evicted, so a few greedy clients could otherwise keep out all others for good.
-        Streams = new(time) { ThresholdFactor = 7, Reserve = (1.0 / 32, 64 << 10) };
+        Streams = new(supervisor) { ThresholdFactor = 7, Reserve = (1.0 / 32, 64 << 10) };
         Resize();
     }
 
@@ -39,8 +46,8 @@ internal sealed class MemoryBudget
 
     public long TotalBytes { get; }
 
-    /// <summary>The clock of all timeouts of memory.</summary>
-    public TimeProvider Time { get; }
+    /// <summary>Runs all timers of memory.</summary>
+    public Supervisor Supervisor { get; }
 
     /// <inheritdoc cref="MemoryShares.Quota"/>
     public long QuotaBytes => Shares.Quota;

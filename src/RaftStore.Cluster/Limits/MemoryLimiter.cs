@@ -52,7 +52,6 @@ internal sealed class MemoryLimiter
     /// process does not cause evictions.</summary>
     private const int MaxStalledSweeps = 6;
 
-    private readonly TimeProvider _time;
     private readonly int _stallTimeoutMs;
     private readonly MemoryPool _own = new();
     private readonly MemoryPool _shared;
@@ -76,15 +75,20 @@ internal sealed class MemoryLimiter
     private int _sweepsLeft;
 
     /// <summary>Creates a limiter without capacity. Create all limiters of a pool before using any.</summary>
-    /// <param name="time">The clock of all timeouts.</param>
+    /// <param name="supervisor">Runs the timers.</param>
     /// <param name="shared">The pool for oversized permits and bursts, if there are any.</param>
     /// <param name="stallTimeoutMs">A transfer has stalled if it was slower than <see cref="MinBytesPerMs"/> for this long.</param>
-    public MemoryLimiter(TimeProvider time, MemoryPool? shared = null, int stallTimeoutMs = 3000)
+    public MemoryLimiter(Supervisor supervisor, MemoryPool? shared = null, int stallTimeoutMs = 3000)
     {
-        (_time, _shared, _stallTimeoutMs) = (time, shared ?? new(), stallTimeoutMs);
+        Supervisor = supervisor;
+        _shared = shared ?? new();
+        _stallTimeoutMs = stallTimeoutMs;
         _own.Limiters.Add(this);
         _shared.Limiters.Add(this);
     }
+
+    /// <summary>Runs the timers, and the evictions.</summary>
+    public Supervisor Supervisor { get; }
 
     /// <summary>The memory that no other limiter can take, in bytes.</summary>
     public long CapacityBytes => _own.CapacityBytes;
@@ -182,7 +186,7 @@ internal sealed class MemoryLimiter
             waiter = ServesNewestFirst ? _waiting.AddFirst((permit, bytes, granted)) : _waiting.AddLast((permit, bytes, granted));
         }
 
-        using CancellationTokenSource deadline = new(timeout, _time);
+        using CancellationTokenSource deadline = new(timeout, Supervisor.Time);
         using CancellationTokenRegistration timingOut = deadline.Token.Register(Leave);
         using CancellationTokenRegistration cancelling = cancellationToken.Register(Leave);
         return await granted.Task ?? (cancellationToken.IsCancellationRequested ? throw new OperationCanceledException(cancellationToken) : null);
@@ -209,7 +213,7 @@ internal sealed class MemoryLimiter
 
             // Sweeps go on for a while, so that a client that is refused and tries again later finds the stalled transfers known.
             var interval = TimeSpan.FromMilliseconds(limiter._stallTimeoutMs / MaxStalledSweeps);
-            limiter._sweeper ??= limiter._time.CreateTimer(static state => ((MemoryLimiter)state!).Sweep(), limiter, interval, interval);
+            limiter._sweeper ??= limiter.Supervisor.StartTimer(Job.MemorySweep, limiter.Sweep, interval, interval);
             limiter._sweepsLeft = 2 * MaxStalledSweeps;
         }
     }
@@ -299,7 +303,7 @@ internal sealed class MemoryLimiter
         // An eviction may run the rest of its request at once. That takes the connection's locks, and releases permits, even those of other victims.
         foreach (Permit victim in victims.Where(permit => permit.Bytes > 0))
         {
-            victim.Transfer!.Evict();
+            Supervisor.TryRun(Job.Request, victim.Transfer!.Evict);
         }
 
         bool IsWanted(Permit permit) => _refused.TryGetValue(permit.Pool, out Permit? refused) && !refused.Owner.Equals(permit.Owner)

@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Tls;
 /// <summary>Notifies open connections when the remote certificate's CA is no longer trusted. Thread-safe.</summary>
 /// <param name="grace">How long a connection stays open after its CA is removed from the trusted CAs. The grace period gives an operator time to replace the
 /// certificates on every node.</param>
-internal sealed class CaTrustMonitor(TimeSpan grace)
+internal sealed class CaTrustMonitor(TimeSpan grace, Supervisor supervisor)
 {
     private readonly Lock _gate = new();
 
@@ -23,7 +23,7 @@ internal sealed class CaTrustMonitor(TimeSpan grace)
                 .ToDictionary(key => key, key => old.GetValueOrDefault(key) ?? new CancellationTokenSource());
             foreach (CancellationTokenSource removed in old.Values.Except(_ends.Values))
             {
-                removed.CancelAfter(grace);
+                supervisor.StartTimer(Job.Callback, removed.Cancel, grace, Timeout.InfiniteTimeSpan);
             }
         }
     }

@@ -15,7 +15,7 @@ internal sealed class TlsFiles : IDisposable
     private readonly TlsPaths _paths;
     private readonly Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> _findFaults;
     private readonly ILogger _log;
-    private readonly Timer _timer;
+    private readonly ITimer _timer;
     private PemTexts? _seen;
     private DateTime _warned;
     private DateTime _retryAt = DateTime.MaxValue;
@@ -32,8 +32,9 @@ internal sealed class TlsFiles : IDisposable
     /// <param name="findFaults">Lists why the other side would reject the new credentials. The callback receives the new credentials and the current
     /// credentials.</param>
     /// <exception cref="SettingsException">A file cannot be read, or its content is invalid.</exception>
-    public TlsFiles(TlsPaths paths, string purpose, Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults, ILogger log)
+    public TlsFiles(TlsPaths paths, string purpose, Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults, Supervisor supervisor, ILogger log)
     {
+        Trust = new CaTrustMonitor(grace: 2 * ReloadInterval, supervisor);
         _findFaults = findFaults;
         _paths = paths;
         Purpose = purpose;
@@ -56,7 +57,7 @@ internal sealed class TlsFiles : IDisposable
             _fault ??= fault;
         }
 
-        _timer = new Timer(_ => Reload(), state: null, ReloadInterval, ReloadInterval);
+        _timer = supervisor.StartTimer(Job.CertificateReload, Reload, ReloadInterval, ReloadInterval);
     }
 
     /// <summary>What the certificates are for, "clients" or "nodes".</summary>
@@ -66,7 +67,7 @@ internal sealed class TlsFiles : IDisposable
     public TlsCredentials Current => Volatile.Read(ref _current);
 
     /// <summary>Closes connections whose CA is no longer trusted.</summary>
-    public CaTrustMonitor Trust { get; } = new(grace: 2 * ReloadInterval);
+    public CaTrustMonitor Trust { get; }
 
     private string FileNames => NamesOf(_paths);
 
@@ -145,6 +146,12 @@ internal sealed class TlsFiles : IDisposable
         {
             _refusal = Describe(e);
             SecurityLog.CertificateRefused(_log, Purpose, FileNames, Describe(e));
+        }
+        catch
+        {
+            // Otherwise the next attempt would take these files to be loaded.
+            _seen = null;
+            throw;
         }
     }
 

@@ -49,11 +49,8 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
     }
 
     /// <summary>Begins to connect.</summary>
-    public void Start()
-    {
-        _thread = new Thread(Run, maxStackSize: 256 << 10) { IsBackground = true, Name = $"to {peer.Name} {channel}" };
-        _thread.Start();
-    }
+    public void Start() =>
+        _thread = setting.Supervisor.StartThread(Job.PeerSender, $"to {peer.Name} {channel}", Run, _ => GiveUp("an unexpected error"), PeerLimits.StackBytes);
 
     /// <summary>Sends or queues a frame. Never blocks.</summary>
     /// <returns>False if the frame was dropped.</returns>
@@ -162,7 +159,7 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
             PeerLog.Connected(setting.Log, peer.Name, peer.Id, statusOf(peer.Id), channel, socket.Remote);
             setting.Events.Connected(peer.Id, channel);
             long connectedMs = Environment.TickCount64;
-            string why = SendUntilLost(ref socket, address);
+            string why = SendUntilLost(socket, address);
 
             // Always reset the control channel's backoff. If the backoff kept growing, a few broken connections could delay heartbeats long enough to trigger
             // an election.
@@ -173,7 +170,7 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
 
             // Start with the address that responded last time.
             attempt--;
-            GiveUp(socket, why);
+            GiveUp(why);
             WaitToRedial(delay.Next());
         }
     }
@@ -223,7 +220,7 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
 
     /// <summary>Sends until the connection ends.</summary>
     /// <returns>Why the connection ended.</returns>
-    private string SendUntilLost(ref PeerSocket socket, string address)
+    private string SendUntilLost(PeerSocket socket, string address)
     {
         while (true)
         {
@@ -307,15 +304,22 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
         }
     }
 
-    private void GiveUp(PeerSocket socket, string why)
+    private void GiveUp(string why)
     {
+        PeerSocket? socket;
         int dropped;
         bool isStopped;
         lock (_gate)
         {
+            socket = _socket;
             _socket = null;
             dropped = _queue.Clear();
             isStopped = _isStopped;
+        }
+
+        if (socket is null)
+        {
+            return;
         }
 
         // Only now is it certain that no other thread is sending on the socket.
@@ -323,8 +327,8 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
         _meter.CountFramesDropped(dropped);
         if (!isStopped)
         {
-            PeerLog.Lost(setting.Log, peer.Name, peer.Id, statusOf(peer.Id), channel, why, dropped);
             setting.Events.Lost(peer.Id, channel);
+            PeerLog.Lost(setting.Log, peer.Name, peer.Id, statusOf(peer.Id), channel, why, dropped);
         }
     }
 
@@ -357,4 +361,4 @@ internal sealed class OutgoingConnection(PeerIdentity self, Member peer, PeerCha
 /// <param name="Accepted">Called with a peer's handshake response once the peer has accepted a connection.</param>
 internal sealed record OutgoingConnectionOptions(
     PeerLimits Limits, PeerSockets Sockets, PeerCallbacks Events, Action<NodeId, PeerProcess, string> Admit, Action<NodeId, HandshakeResponse> Accepted,
-    ILogger Log);
+    Supervisor Supervisor, ILogger Log);

@@ -5,6 +5,9 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Limits and timeouts of the peer connections. Only tests override the defaults, to shorten the timeouts.</summary>
 internal sealed record PeerLimits
 {
+    /// <summary>The stack of each connection's thread, in bytes. These threads are many, and make no deep calls.</summary>
+    public const int StackBytes = 256 << 10;
+
     /// <summary>The maximum number of concurrent handshakes. If there are too many handshakes, the connection with the oldest one is closed. The limit bounds
     /// the memory for unidentified connections, but still lets all members of a large cluster reconnect at once. The oldest connection is rarely a member's,
     /// because members finish their handshakes in milliseconds.</summary>

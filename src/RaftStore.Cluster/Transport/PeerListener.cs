@@ -26,21 +26,20 @@ internal sealed class PeerListener : IDisposable
     private readonly PeerLimits _limits;
     private readonly PeerSockets _sockets;
     private readonly ILogger _log;
-    private readonly Action<Exception> _onFatal;
+    private readonly Supervisor _supervisor;
 
     /// <summary>Binds the port. No connection is accepted until <see cref="Start"/> is called.</summary>
     /// <param name="address">The address, as host:port.</param>
     /// <param name="acceptor">Serves the connections.</param>
     /// <param name="sockets">Encrypts connections.</param>
-    /// <param name="onFatal">Called from any thread if the node has failed.</param>
     /// <exception cref="IOException">The address cannot be bound.</exception>
-    public PeerListener(string address, PeerAcceptor acceptor, PeerLimits limits, PeerSockets sockets, ILogger log, Action<Exception> onFatal)
+    public PeerListener(string address, PeerAcceptor acceptor, PeerLimits limits, PeerSockets sockets, Supervisor supervisor, ILogger log)
     {
         _acceptor = acceptor;
         _limits = limits;
         _sockets = sockets;
         _log = log;
-        _onFatal = onFatal;
+        _supervisor = supervisor;
         _socket = Bind(address);
         _bound = (IPEndPoint)_socket.LocalEndPoint!;
     }
@@ -55,7 +54,7 @@ internal sealed class PeerListener : IDisposable
     public void Start()
     {
         PeerLog.Listening(_log, Address);
-        new Thread(Accept, maxStackSize: 256 << 10) { IsBackground = true, Name = "peer listener" }.Start();
+        _supervisor.StartThread(Job.PeerListener, "peer listener", Accept, stackBytes: PeerLimits.StackBytes);
     }
 
     /// <summary>Closes the port and every connection accepted on it.</summary>
@@ -106,7 +105,7 @@ internal sealed class PeerListener : IDisposable
             {
                 Take(_socket.Accept());
             }
-            catch (ObjectDisposedException)
+            catch (ObjectDisposedException) when (_stopped.WaitOne(0))
             {
                 return;
             }
@@ -145,10 +144,9 @@ internal sealed class PeerListener : IDisposable
             _acceptor.NoteRefusal(oldest.Remote, $"it was the oldest of {PeerLimits.MaxHandshakes} connections with an unfinished handshake");
         }
 
-        Thread thread = new(() => Serve(socket), maxStackSize: 256 << 10) { IsBackground = true, Name = $"from {socket.Remote}" };
         try
         {
-            thread.Start();
+            _supervisor.StartThread(Job.PeerReceiver, $"from {socket.Remote}", () => Serve(socket), _ => Close(socket), PeerLimits.StackBytes);
         }
         catch (OutOfMemoryException e)
         {
@@ -181,16 +179,10 @@ internal sealed class PeerListener : IDisposable
         {
             // There is not enough memory for a received frame, so stop the node. Merely closing the connection would not help: the peer would reconnect and
             // resend the same committed data forever.
-            _onFatal(e);
+            _supervisor.Report(Job.EventLoop, e);
         }
-        catch (Exception e)
-        {
-            PeerLog.ServingFailed(_log, socket.Remote, e);
-        }
-        finally
-        {
-            Close(socket);
-        }
+
+        Close(socket);
     }
 
     private void Close(PeerSocket socket)

@@ -35,9 +35,6 @@ internal static partial class PeerLog
     [LoggerMessage(2008, LogLevel.Error, "Cannot accept connections from peers: {Why}; retrying")]
     public static partial void AcceptFailed(ILogger log, string why);
 
-    [LoggerMessage(2009, LogLevel.Error, "Closed the connection from {Remote} because of an unexpected error. Please report this, with the stack trace")]
-    public static partial void ServingFailed(ILogger log, string remote, Exception exception);
-
     [LoggerMessage(2010, LogLevel.Debug, "Not yet connected to {Peer} (id {PeerId}{Standing}) for {Channel} at {Address}: {Why}")]
     public static partial void NotYetConnected(ILogger log, string peer, NodeId peerId, string standing, PeerChannel channel, string address, string why);
 

@@ -14,9 +14,7 @@ internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
     /// <summary>Probes an address. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>
     public static async Task<PeerProbeResult> AskAsync(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
-        // The probe blocks, so it gets its own thread and leaves the thread pool free for requests.
-        Task<PeerProbeResult> asking = Task.Factory.StartNew(() => Ask(asker, address, timeoutMs, sockets), CancellationToken.None,
-            TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        Task<PeerProbeResult> asking = Offload.RunBlockingAsync(() => Ask(asker, address, timeoutMs, sockets));
         try
         {
             return await asking.WaitAsync(TimeSpan.FromMilliseconds(timeoutMs + 200));

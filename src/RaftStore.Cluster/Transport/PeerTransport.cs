@@ -25,7 +25,8 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     private readonly PeerSockets _sockets;
     private readonly PeerCounterCollector _meter;
     private readonly ILogger _log;
-    private readonly Timer _lingerTimer;
+    private readonly Supervisor _supervisor;
+    private readonly ITimer _lingerTimer;
     private readonly FrameMemoryLimit _nonMemberMemory = new(PeerLimits.MaxNonMemberFrameBytes);
     private readonly ManualResetEvent _stopped = new(initialState: false);
     private ImmutableSortedDictionary<NodeId, PeerLink> _links = ImmutableSortedDictionary<NodeId, PeerLink>.Empty;
@@ -37,17 +38,19 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     /// <param name="members">Returns the members as of the last applied entry; called from any thread.</param>
     /// <param name="addressesOf">Addresses to try for a member, the most likely first; at least one. Called before every attempt.</param>
     public PeerTransport(PeerIdentity self, Func<Configuration> members, Func<Member, IReadOnlyList<string>> addressesOf, PeerLimits limits,
-        PeerSockets sockets, ILogger log)
+        PeerSockets sockets, Supervisor supervisor, ILogger log)
     {
         Self = self;
         _members = members;
         _limits = limits;
         _sockets = sockets;
         _meter = sockets.Meter;
+        _supervisor = supervisor;
         _log = log;
-        Duplicates = new DuplicateGuard(FindProcess, peer => Links.GetValueOrDefault(peer)?.Reset(), TimeProvider.System, log);
+        Duplicates = new DuplicateGuard(FindProcess, peer => Links.GetValueOrDefault(peer)?.Reset(), supervisor.Time, log);
         Peers = new PeerDirectory(self, addressesOf);
-        _lingerTimer = new Timer(_ => CloseLeft(), state: null, limits.LingerCheckMs, limits.LingerCheckMs);
+        TimeSpan lingerCheck = TimeSpan.FromMilliseconds(limits.LingerCheckMs);
+        _lingerTimer = supervisor.StartTimer(Job.PeerCleanup, CloseLeft, lingerCheck, lingerCheck);
     }
 
     public PeerIdentity Self { get; }
@@ -71,7 +74,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
     {
         lock (_gate)
         {
-            _setting = new OutgoingConnectionOptions(_limits, _sockets, events, Admit, LearnFrom, _log);
+            _setting = new OutgoingConnectionOptions(_limits, _sockets, events, Admit, LearnFrom, _supervisor, _log);
         }
 
         Follow(configuration);
@@ -178,6 +181,26 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
             events = _setting.Events;
         }
 
+        try
+        {
+            ReceiveAll(socket, from, channel, events, isNonMember);
+        }
+        finally
+        {
+            // If the peer's process ended, the outgoing connection is dead too. Check the outgoing connection now, before a request has to wait for it.
+            ProbePeer(from.Id);
+            socket.Dispose();
+            if (Forget(socket, from.Id, channel, events) is { } silent)
+            {
+                ReportIfDown(silent, events);
+            }
+        }
+
+        return true;
+    }
+
+    private void ReceiveAll(PeerSocket socket, Member from, PeerChannel channel, PeerCallbacks events, bool isNonMember)
+    {
         Peers.NoteCaller(from);
         ProbePeer(from.Id);
         PeerLog.Accepted(_log, from.Name, from.Id, StatusOf(from.Id), channel, socket.Remote);
@@ -193,16 +216,6 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         {
             PeerLog.Ended(_log, from.Name, from.Id, StatusOf(from.Id), channel, why);
         }
-
-        // If the peer's process ended, the outgoing connection is dead too. Check the outgoing connection now, before a request has to wait for it.
-        ProbePeer(from.Id);
-        socket.Dispose();
-        if (Forget(socket, from.Id, channel, events) is { } silent)
-        {
-            ReportIfDown(silent, events);
-        }
-
-        return true;
 
         string? Receive(ReadOnlyMemory<byte> frame)
         {

@@ -49,19 +49,8 @@ internal static class ProbeClient
     /// <summary>Probes members at the same time, and ignores their responses. Returns after about the timeout, even if a resolver hangs.</summary>
     public static void TellAll(PeerIdentity sender, IEnumerable<Member> members, int timeoutMs, PeerSockets sockets)
     {
-        long endMs = Environment.TickCount64 + timeoutMs;
-        List<Thread> threads = [];
-        foreach (Member member in members)
-        {
-            Thread thread = new(() => _ = TryAskMember(sender, member, member.PeerAddress, timeoutMs, sockets)) { IsBackground = true };
-            thread.Start();
-            threads.Add(thread);
-        }
-
-        foreach (Thread thread in threads)
-        {
-            thread.Join((int)Math.Max(0, endMs - Environment.TickCount64));
-        }
+        Task[] probes = [.. members.Select(member => Offload.RunBlockingAsync(() => TryAskMember(sender, member, member.PeerAddress, timeoutMs, sockets)))];
+        Task.WaitAll(probes, timeoutMs);
     }
 
     /// <summary>Whether the host that a node advertises resolves to the probed address. Discovery probes IP addresses, but certificates contain host names, so

@@ -37,12 +37,16 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>Creates an idle level.</summary>
     /// <param name="name">The name in metrics and messages.</param>
     /// <param name="limit">The number of seats.</param>
-    /// <param name="time">The clock, which affects only scheduling, never correctness.</param>
-    public PriorityLevel(string name, AdaptiveLimit limit, TimeProvider time)
+    /// <param name="supervisor">Runs the timers. Its clock affects only scheduling, never correctness.</param>
+    public PriorityLevel(string name, AdaptiveLimit limit, Supervisor supervisor)
     {
-        (Name, _limit, _time) = (name, limit, time);
-        (_startedTimestamp, _startedUs) = (time.GetTimestamp(), time.GetUtcNow().ToUnixTimeMilliseconds() * 1000);
-        _sweeper = time.CreateTimer(_ => Sweep(), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        Name = name;
+        Supervisor = supervisor;
+        _limit = limit;
+        _time = supervisor.Time;
+        _startedTimestamp = _time.GetTimestamp();
+        _startedUs = _time.GetUtcNow().ToUnixTimeMilliseconds() * 1000;
+        _sweeper = supervisor.StartTimer(Job.QueueSweep, Sweep, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>The name in metrics and messages.</summary>
@@ -78,6 +82,8 @@ public sealed class PriorityLevel : IDisposable
             }
         }
     }
+
+    internal Supervisor Supervisor { get; }
 
     /// <summary>Resumes a dispatched or rejected request.</summary>
     internal Action<QueuedRequest> Resume { get; init; } = static request => request.Schedule();
@@ -181,7 +187,7 @@ public sealed class PriorityLevel : IDisposable
         }
 
         // No reference to the timer is needed, because the runtime keeps it alive until it fires.
-        _ = _time.CreateTimer(_ => Release(seats, isSample: false, extraCost), state: null, pause, Timeout.InfiniteTimeSpan);
+        Supervisor.StartTimer(Job.Request, () => Release(seats, isSample: false, extraCost), pause, Timeout.InfiniteTimeSpan);
     }
 
     private void SlowDown()

@@ -78,8 +78,11 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// <inheritdoc/>
     public void UnsafeOnCompleted(Action continuation)
     {
-        (_continuation, _context) = (continuation, SynchronizationContext.Current);
-        level.Enqueue(this);
+        _continuation = continuation;
+        _context = SynchronizationContext.Current;
+
+        // The runtime does not give an exception from here to the caller of "await", but throws it on the thread pool.
+        level.Supervisor.TryRun(Job.Request, () => level.Enqueue(this), _ => RejectUnlessQueued());
     }
 
     /// <summary>Runs the caller's continuation. Called by the thread pool.</summary>
@@ -90,24 +93,23 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
         if (TimePerCost is { } unit && Rejection == QueueRejection.None)
         {
             long ranUs = level.NowUs - startedUs;
-            level.EndTimeSlice(Seats, ranUs, extraCost: ranUs / (long)unit.TotalMicroseconds);
+            level.Supervisor.TryRun(Job.Request, () => level.EndTimeSlice(Seats, ranUs, extraCost: ranUs / (long)unit.TotalMicroseconds));
         }
     }
 
     /// <summary>Schedules <see cref="Execute"/>. Uses the thread pool's global queue, so that the request does not overtake other work.</summary>
-    internal void Schedule()
-    {
-        if (_context is null)
-        {
-            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
-        }
-        else
-        {
-            _context.Post(static request => ((QueuedRequest)request!).Execute(), this);
-        }
-    }
+    internal void Schedule() => Offload.Resume(this, _context);
 
     internal bool HasExpired(long nowUs) => (nowUs - ArrivedUs) / 1000 >= MaxWaitMs;
+
+    private void RejectUnlessQueued()
+    {
+        if (Queue is null)
+        {
+            Rejection = QueueRejection.QueueFull;
+            level.Resume(this);
+        }
+    }
 }
 
 /// <summary>The seats of one running request. A default instance holds no seats.</summary>

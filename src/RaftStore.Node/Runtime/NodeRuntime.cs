@@ -27,37 +27,33 @@ public sealed class NodeRuntime : IDisposable
 
     private readonly Replica _replica;
     private readonly LogWriter _log;
-    private readonly Action<Exception> _onFatal;
+    private readonly Supervisor _supervisor;
     private readonly NodeClock _clock;
     private readonly ManualResetEventSlim _workersStopped = new();
     private readonly ActiveClientCounter _clients;
     private readonly IProcessTuning? _tuning;
-    private readonly Thread _loopThread;
-    private readonly Thread _logThread;
-    private readonly Thread _snapshotThread;
-    private readonly Thread _logFetchThread;
+    private readonly List<Thread> _threads = [];
     private int _isFatal;
     private int _writesFinished;
     private volatile int _logStallMs;
     private volatile bool _isStopping;
     private volatile bool _isLoopOver;
     private long _nextLoadSampleMs;
-    private bool _isStarted;
 
-    /// <summary>Creates the threads without starting them.</summary>
-    /// <param name="onFatal">Called once, on the thread that failed. After a fatal error the node halts, and pending requests never complete.</param>
+    /// <summary>Prepares the runtime without starting its threads.</summary>
+    /// <param name="supervisor">Is told if a thread fails. After a fatal error the node halts, and pending requests never complete.</param>
     /// <param name="clock">The node's clock; null for a clock that runs at the machine's speed.</param>
     /// <param name="clients">Counts active client connections for <paramref name="tuning"/>; may be null.</param>
     /// <param name="tuning">Optimizations for the whole process; null for none.</param>
     public NodeRuntime(
-        Replica replica, LogWriter log, Action<Exception> onFatal, NodeClock? clock = null, ActiveClientCounter? clients = null, IProcessTuning? tuning = null)
+        Replica replica, LogWriter log, Supervisor supervisor, NodeClock? clock = null, ActiveClientCounter? clients = null, IProcessTuning? tuning = null)
     {
         _tuning = tuning;
         _clients = clients ?? new ActiveClientCounter();
         _clock = clock ?? new NodeClock();
         _replica = replica;
         _log = log;
-        _onFatal = onFatal;
+        _supervisor = supervisor;
         _replica.SnapshotWorker.WaitUntil = timeMs =>
         {
             long waitMs = Math.Max(0, timeMs - _clock.NowMs);
@@ -73,10 +69,6 @@ public sealed class NodeRuntime : IDisposable
             }
         };
         _replica.SnapshotWorker.Reclaim = tuning is null ? null : tuning.CollectGarbage;
-        _loopThread = MakeThread("raftstore-loop", RunEventLoop);
-        _logThread = MakeThread("raftstore-log", WriteLog);
-        _snapshotThread = MakeThread("raftstore-snapshot", RunSnapshots);
-        _logFetchThread = MakeThread("raftstore-fetch", RunLogFetches);
     }
 
     /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Reducing the delay also affects the writes that are already
@@ -98,12 +90,11 @@ public sealed class NodeRuntime : IDisposable
     /// <summary>Starts the threads.</summary>
     public void Start()
     {
-        _isStarted = true;
         _replica.ContinuationMode = ContinuationMode.SomeInline;
-        _loopThread.Start();
-        _logThread.Start();
-        _snapshotThread.Start();
-        _logFetchThread.Start();
+        StartThread(Job.EventLoop, "raftstore-loop", RunEventLoop);
+        StartThread(Job.LogWriter, "raftstore-log", WriteLog);
+        StartThread(Job.Snapshots, "raftstore-snapshot", RunSnapshots);
+        StartThread(Job.LogReader, "raftstore-fetch", RunLogFetches);
     }
 
     /// <inheritdoc cref="Replica.Wake"/>
@@ -114,23 +105,23 @@ public sealed class NodeRuntime : IDisposable
     public bool Stop(int timeoutMs)
     {
         _replica.BeginShutdown();
-        if (!_isStarted)
+        if (_threads.Count == 0)
         {
             return true;
         }
 
-        long deadlineMs = NodeClock.SystemMs + timeoutMs;
-        while (_replica.Waiters > 0 && !IsFatal && NodeClock.SystemMs < deadlineMs)
+        long deadlineMs = _supervisor.NowMs + timeoutMs;
+        while (_replica.Waiters > 0 && !IsFatal && _supervisor.NowMs < deadlineMs)
         {
             // This wait happens only at shutdown, so polling is good enough.
-            _snapshotThread.Join(1);
+            _workersStopped.Wait(1);
         }
 
         StopWorkers();
         _isStopping = true;
         _replica.EndWaiting();
-        bool haveEnded = Array.TrueForAll([_loopThread, _logThread, _snapshotThread, _logFetchThread], JoinUnlessDiskHangs);
-        _isStarted = false;
+        bool haveEnded = _threads.TrueForAll(JoinUnlessDiskHangs);
+        _threads.Clear();
         return haveEnded;
     }
 
@@ -162,19 +153,15 @@ public sealed class NodeRuntime : IDisposable
         return true;
     }
 
-    private Thread MakeThread(string name, Action run) => new(() => RunUntilFatal(run)) { Name = name, IsBackground = true };
+    private void StartThread(Job job, string name, Action run) => _threads.Add(_supervisor.StartThread(job, name, () => RunUntilStopped(run), _ => Halt()));
 
-    private void RunUntilFatal(Action run)
+    private void RunUntilStopped(Action run)
     {
         try
         {
             run();
         }
-        catch (Exception failure) when (failure is not OperationCanceledException || !_workersStopped.IsSet)
-        {
-            Fail(failure);
-        }
-        catch (OperationCanceledException)
+        catch (OperationCanceledException) when (_workersStopped.IsSet)
         {
             // The thread was stopped while it wrote a snapshot, or waited for lost files. The node deletes unfinished files when it restarts.
         }
@@ -207,9 +194,9 @@ public sealed class NodeRuntime : IDisposable
     private void SampleLoad()
     {
         _clients.NoteWaiting(_replica.Waiters);
-        if (_tuning is not null && Environment.TickCount64 >= _nextLoadSampleMs)
+        if (_tuning is not null && _supervisor.NowMs >= _nextLoadSampleMs)
         {
-            _nextLoadSampleMs = Environment.TickCount64 + LoadSampleMs;
+            _nextLoadSampleMs = _supervisor.NowMs + LoadSampleMs;
             _tuning.OnLoadSampled(_clients.Take());
         }
     }
@@ -240,8 +227,8 @@ public sealed class NodeRuntime : IDisposable
 
     private void StallLog()
     {
-        long sinceMs = NodeClock.SystemMs;
-        while (NodeClock.SystemMs - sinceMs < _logStallMs && _log.HasWork && !_workersStopped.IsSet)
+        long sinceMs = _supervisor.NowMs;
+        while (_supervisor.NowMs - sinceMs < _logStallMs && _log.HasWork && !_workersStopped.IsSet)
         {
             _workersStopped.Wait(PollMs);
         }
@@ -278,8 +265,8 @@ public sealed class NodeRuntime : IDisposable
         _replica.LogFetchWorker.Stop();
     }
 
-    /// <summary>Stops all threads when any thread fails. Only the first failure is reported.</summary>
-    public void Fail(Exception failure)
+    /// <summary>Stops all threads after a fatal error, without waiting for them. Any thread may call this method.</summary>
+    public void Halt()
     {
         if (Interlocked.Exchange(ref _isFatal, 1) != 0)
         {
@@ -290,6 +277,5 @@ public sealed class NodeRuntime : IDisposable
         StopWorkers();
         _replica.EndWaiting();
         _log.Stop();
-        _onFatal(failure);
     }
 }

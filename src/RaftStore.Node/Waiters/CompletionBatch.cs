@@ -85,7 +85,7 @@ internal sealed class CompletionBatch
         {
             _current = null;
             WorkItemCount++;
-            ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false);
+            Offload.Resume(item);
         }
     }
 

@@ -1,5 +1,7 @@
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using RaftStore.Services.Limits;
@@ -54,6 +56,8 @@ internal sealed class ClientConnections
     /// limit is also the limit for the whole client.</summary>
     public int MaxStreams { get; }
 
+    private Supervisor Supervisor => _node.Host.Supervisor;
+
     /// <summary>True if a request came to <c>--metrics-listen</c>.</summary>
     public static bool IsForMetrics(HttpContext context) => context.Features.Get<MetricsFeature>() is not null;
 
@@ -63,12 +67,12 @@ internal sealed class ClientConnections
         if (_settings.MetricsListen.Any(url => new Uri(url).Port == endpoint.IPEndPoint?.Port))
         {
             endpoint.Protocols = HttpProtocols.Http1;
-            endpoint.Use(next => connection => ServeMetricsAsync(connection, next));
+            endpoint.Use(next => connection => Supervisor.RunAsync(Job.Connection, () => ServeMetricsAsync(connection, next)));
             return;
         }
 
         endpoint.Protocols = HttpProtocols.Http1AndHttp2;
-        endpoint.Use(next => connection => AdmitAsync(connection, next));
+        endpoint.Use(next => connection => Supervisor.RunAsync(Job.Connection, () => AdmitAsync(connection, next)));
         if (_node.ClientCertificates is { } certificates)
         {
             new ClientTls(certificates, _node, _settings, _log).AddTo(endpoint);
@@ -103,7 +107,7 @@ internal sealed class ClientConnections
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         IDisposable? ofClient = ClientPipeWriter.Attach(connection, _node.Budget.SendBuffers, _clients, _node.Clients, _log);
-        using ConnectionPermits permits = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient);
+        using ConnectionPermits permits = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient, Supervisor);
         if (ofClient is null)
         {
             Limiter.NoteLimit("--client-connection-limit", _settings.MaxClientConnections, AddressOf(connection), _settings.MaxClientConnections);
@@ -113,8 +117,19 @@ internal sealed class ClientConnections
         {
             using CancellationTokenRegistration abort = AbortOnFailure(connection);
             using PendingConnection opening = new(connection);
-            await (_node.ClientCertificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
-            await next(connection);
+            try
+            {
+                if (_node.ClientCertificates is null)
+                {
+                    await Http2Detection.DetectAsync(connection, KeepAliveTimeout, Supervisor.Time);
+                }
+
+                await next(connection);
+            }
+            catch (Exception exception) when (exception is IOException or SocketException)
+            {
+                // The client has disconnected.
+            }
         }
     }
 
@@ -131,14 +146,39 @@ internal sealed class ClientConnections
         connection.Features.GetRequiredFeature<PendingConnection>().Dispose();
         if (!Http2Detection.IsHttp2(connection))
         {
+            AbortWhenClientLeaves(connection);
             return next(connection);
         }
 
         return CoalescingWriter.ServeAsync(connection, coalescing =>
         {
             Http2FrameCountingReader.Attach(coalescing, MaxStreams, _pacer, _log);
+            RetainedStreams retained = connection.Features.GetRequiredFeature<RetainedStreams>();
+            OnHeartbeat(connection, () => retained.Expire(Environment.TickCount64));
             return next(coalescing);
         });
+    }
+
+    /// <summary>Kestrel notices a closed connection only by reading. It stops reading once further requests have filled its buffer, so a request that waits,
+    /// such as a watch, would outlast its client for good.</summary>
+    private void AbortWhenClientLeaves(ConnectionContext connection)
+    {
+        Socket socket = connection.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
+        ConnectionLimiter.ConnectionSlot slot = connection.Features.GetRequiredFeature<ConnectionLimiter.ConnectionSlot>();
+        OnHeartbeat(connection, () =>
+        {
+            if (slot.IsBusy && ClientSocketOptions.HasClientLeft(socket))
+            {
+                Supervisor.Post(Job.Connection, connection.Abort);
+            }
+        });
+    }
+
+    /// <summary>Runs a check once a second. One heartbeat serves all connections, so an exception would skip the timeouts of the others.</summary>
+    private void OnHeartbeat(ConnectionContext connection, Action check)
+    {
+        Action<Exception> abort = _ => connection.Abort();
+        connection.Features.GetRequiredFeature<IConnectionHeartbeatFeature>().OnHeartbeat(_ => Supervisor.TryRun(Job.Connection, check, abort), connection);
     }
 
     private sealed class MetricsFeature;

@@ -5,10 +5,6 @@ namespace RaftStore.Server.Connections;
 /// <summary>Log lines about clients: event ids 1100 to 1199. The ids are stable.</summary>
 internal static partial class ClientLog
 {
-    [LoggerMessage(1100, LogLevel.Error,
-        "A {Method} request failed in term {Term} at applied index {AppliedIndex}. The client got the outcome 'unknown'. Please report this")]
-    public static partial void RequestFailed(ILogger logger, string method, long term, long appliedIndex, Exception exception);
-
     [LoggerMessage(1101, LogLevel.Warning,
         "Closed the HTTP/2 connection from {Client}: it sent over {Limit} useless frames in a second. If it is your client, use longer deadlines")]
     public static partial void Flood(ILogger logger, EndPoint? client, int limit);

@@ -8,7 +8,8 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Writes the responses of one connection. While the socket's buffer is full, its bytes are charged to the connection's
 /// <see cref="Memory"/>. This object also owns the permits of the connection's requests.</summary>
-internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId client, ClientByteCounter? meter, ActiveClientCounter recent, ILogger log)
+internal sealed class ClientPipeWriter(
+    ConnectionContext connection, ClientId client, ClientByteCounter? meter, ActiveClientCounter recent, Supervisor supervisor, ILogger log)
     : LargeBufferWriter(connection.Transport.Output), IDuplexPipe, IEvictable
 {
     /// <summary>What Kestrel's buffer may hold from earlier flushes when a flush has to wait.</summary>
@@ -49,7 +50,7 @@ internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId cl
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
         ClientByteCounter? meter = limits.CountsBytes ? new ClientByteCounter(limits, client) : null;
-        ClientPipeWriter output = new(connection, client, meter, recent, log);
+        ClientPipeWriter output = new(connection, client, meter, recent, buffers.Supervisor, log);
         output.Memory = new ConnectionMemory(buffers, output);
         connection.Transport = output;
         connection.Features.Set(output);
@@ -57,17 +58,15 @@ internal sealed class ClientPipeWriter(ConnectionContext connection, ClientId cl
     }
 
     /// <inheritdoc/>
-    /// <remarks>The connection is aborted on the thread pool, because Kestrel holds a lock while it flushes. The thread's own queue goes
-    /// before the requests that wait in the common one.</remarks>
+    /// <remarks>The connection is aborted on the thread pool, because Kestrel holds a lock while it flushes.</remarks>
     public void Evict()
     {
         IsEvicted = true;
+        supervisor.Post(Job.Connection, connection.Abort);
         if (Evictions.TryPass(Environment.TickCount64, out var suppressed))
         {
             ClientLog.Evicted(log, connection.RemoteEndPoint, suppressed);
         }
-
-        ThreadPool.UnsafeQueueUserWorkItem(static open => open.Abort(), connection, preferLocal: true);
     }
 
     /// <summary>Records who sends a request. An account stays on record, or it could get a second share of memory by leaving out its credentials.</summary>

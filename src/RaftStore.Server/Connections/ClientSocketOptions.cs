@@ -30,8 +30,10 @@ internal static class ClientSocketOptions
 
     // Linux constants, from netinet/tcp.h. Accepted connections inherit these options from the listening socket.
     private const int ProtocolTcp = 6;
+    private const int TcpInfo = 11;
     private const int TcpUserTimeout = 18;
     private const int TcpNotSentLowWater = 25;
+    private const byte TcpEstablished = 1;
 
     /// <summary>Creates the listening socket for clients.</summary>
     public static Socket Listen(EndPoint endpoint)
@@ -65,6 +67,21 @@ internal static class ClientSocketOptions
 
     /// <summary>Sets how long a client may stop reading.</summary>
     public static void SetStallTimeout(Socket socket, TimeSpan timeout) => Set(socket, TcpUserTimeout, (int)timeout.TotalMilliseconds);
+
+    /// <summary>True if the kernel knows that the client has closed the connection or is gone, even if its bytes are still unread. Only on Linux.</summary>
+    public static bool HasClientLeft(Socket socket)
+    {
+        // The state is the first byte of the structure.
+        Span<byte> state = stackalloc byte[1];
+        try
+        {
+            return OperatingSystem.IsLinux() && socket.GetRawSocketOption(ProtocolTcp, TcpInfo, state) == 1 && state[0] != TcpEstablished;
+        }
+        catch (ObjectDisposedException)
+        {
+            return true;
+        }
+    }
 
     private static void Set(Socket socket, int option, int value)
     {

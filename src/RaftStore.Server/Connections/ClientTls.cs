@@ -20,7 +20,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     private const int IdleMs = 1000;
 
     private readonly LogThrottle _refusals = new(intervalMs: 1000);
-    private readonly HandshakeQueue _handshakes = new(Environment.ProcessorCount, TimeProvider.System);
+    private readonly HandshakeQueue _handshakes = new(Environment.ProcessorCount, node.Host.Time);
 
     /// <summary>True if the CA of the client's certificate was removed, so the connection should close after this request.</summary>
     public static bool IsDistrusted(HttpContext context) => context.Features.Get<CertificateFeature>() is { End.IsCancellationRequested: true };

@@ -105,7 +105,8 @@ internal sealed class ConnectionLimiter(ILogger log)
         public void Dispose() => _slot?.CountRequests(-1);
     }
 
-    private sealed class ConnectionSlot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
+    /// <summary>One counted connection. It is a feature of that connection.</summary>
+    internal sealed class ConnectionSlot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
     {
         // Hold the connection through a weak reference. If Kestrel abandons a connection, its ConnectionPermits are released only when the connection is
         // garbage-collected.

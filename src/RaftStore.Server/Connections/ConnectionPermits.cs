@@ -4,9 +4,9 @@ namespace RaftStore.Server.Connections;
 /// Dispose is never called, because Kestrel 10.0 sometimes abandons a closed HTTP/2 connection after a flood of resets. If abandoned connections kept their
 /// permits, an attacker could use up all permits.</summary>
 /// <param name="ofNode">The permit for the node-wide connection limit; null if either limit refused the connection.</param>
-internal sealed class ConnectionPermits(IDisposable? ofNode, IDisposable? ofClient) : IDisposable
+internal sealed class ConnectionPermits(IDisposable? ofNode, IDisposable? ofClient, Supervisor supervisor) : IDisposable
 {
-    ~ConnectionPermits() => Dispose();
+    ~ConnectionPermits() => supervisor.TryRun(Job.Connection, Dispose);
 
     /// <summary>True if the connection may be served.</summary>
     public bool IsGranted => ofNode is not null && ofClient is not null;

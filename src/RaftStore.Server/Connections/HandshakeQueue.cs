@@ -48,7 +48,7 @@ internal sealed class HandshakeQueue(int maxThreads, TimeProvider time) : IThrea
             step();
         }
 
-        ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        Offload.Resume(this);
     }
 
     private void Enqueue(Action step, long rank)
@@ -64,7 +64,7 @@ internal sealed class HandshakeQueue(int maxThreads, TimeProvider time) : IThrea
             _threads++;
         }
 
-        ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        Offload.Resume(this);
     }
 
     /// <summary>One connection's handshake. Await it before each step.</summary>

@@ -16,12 +16,12 @@ internal static class Http2Detection
 
     /// <summary>Waits for a new connection's first bytes, and leaves them unread.</summary>
     /// <param name="timeout">How long to wait for the first bytes.</param>
-    public static async Task DetectAsync(ConnectionContext connection, TimeSpan timeout)
+    public static async Task DetectAsync(ConnectionContext connection, TimeSpan timeout, TimeProvider time)
     {
         PipeReader input = connection.Transport.Input;
         while (true)
         {
-            ReadResult read = input.TryRead(out ReadResult present) ? present : await ReadAsync(connection, timeout);
+            ReadResult read = input.TryRead(out ReadResult present) ? present : await ReadAsync(connection, timeout, time);
             bool? isHttp2 = read.IsCompleted || read.Buffer.Length >= Preface.Length ? StartsWithPreface(read.Buffer) : null;
             if (isHttp2 == false)
             {
@@ -49,9 +49,9 @@ internal static class Http2Detection
     /// <summary>Whether a request really came over TLS. Plaintext HTTP/2 connections have a fake TLS feature, which does not count.</summary>
     public static bool IsTls(HttpContext context) => context.Features.Get<ITlsConnectionFeature>() is not (null or FakeAlpnFeature);
 
-    private static async ValueTask<ReadResult> ReadAsync(ConnectionContext connection, TimeSpan timeout)
+    private static async ValueTask<ReadResult> ReadAsync(ConnectionContext connection, TimeSpan timeout, TimeProvider time)
     {
-        using CancellationTokenSource end = new(timeout);
+        using CancellationTokenSource end = new(timeout, time);
         using CancellationTokenRegistration abort = end.Token.UnsafeRegister(static silent => ((ConnectionContext)silent!).Abort(), connection);
         return await connection.Transport.Input.ReadAsync(CancellationToken.None);
     }

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
 
@@ -45,8 +44,6 @@ internal sealed class Http2FrameCountingReader(
         MeteredMemoryPool.Attach(connection);
         connection.Features.Set(budget);
         connection.Features.Set(retained);
-        connection.Features.GetRequiredFeature<IConnectionHeartbeatFeature>()
-            .OnHeartbeat(static state => ((RetainedStreams)state).Expire(Environment.TickCount64), retained);
         connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
     }
 

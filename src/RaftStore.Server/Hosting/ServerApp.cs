@@ -60,7 +60,7 @@ internal static class ServerApp
         builder.Services.AddSingleton(host).AddSingleton<MemberHost>(host).AddSingleton<ReplicaHost>(host).AddSingleton(host.Time).AddSingleton(host.Budget);
         builder.Services.AddSingleton<IHostLifetime, EmbeddedHostLifetime>();
         builder.Services.AddSingleton<ClientConnections>();
-        AddServices(builder.Services, settings, loggers);
+        AddServices(builder.Services, settings, host.Supervisor, loggers);
         builder.Services.AddApi();
 
         // The shutdown timeout is longer than the request timeout, so running requests have time to finish. A connection outlasts the shutdown timeout only if
@@ -72,7 +72,7 @@ internal static class ServerApp
         return app;
     }
 
-    private static void AddServices(IServiceCollection services, ServerSettings settings, ILoggerFactory loggers)
+    private static void AddServices(IServiceCollection services, ServerSettings settings, Supervisor supervisor, ILoggerFactory loggers)
     {
         services.AddSingleton<ClientLimits>();
         services.AddSingleton<FairQueuing>();
@@ -106,7 +106,7 @@ internal static class ServerApp
 
         if (settings.Audit is { } audit)
         {
-            services.AddSingleton(_ => new AuditLog(audit, settings.Name, loggers.CreateLogger("RaftStore.Audit")));
+            services.AddSingleton(_ => new AuditLog(audit, settings.Name, supervisor, loggers.CreateLogger("RaftStore.Audit")));
         }
     }
 

@@ -85,7 +85,7 @@ internal sealed class BodyReader(MemoryBudget budget)
     {
         PipeReader reader = context.Request.BodyReader;
         RequestMemory memory = new(budget.Requests, context);
-        using ITimer timeout = budget.Time.CreateTimer(_ => memory.Abort(TimedOut), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        using ITimer timeout = budget.Supervisor.StartTimer(Job.Request, () => memory.Abort(TimedOut), Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         for (long nextStepBytes = 0; ;)
         {
             long length = memory.SentBytes = body.Length + read.Buffer.Length;

@@ -1,24 +1,13 @@
-using RaftStore.Cluster.Limits;
-using RaftStore.Server.Connections;
-
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Logs the unexpected exceptions of HTTP and gRPC handlers, at most one per second. Thread-safe.</summary>
-internal sealed class InternalErrorReporter(NodeService node, ILoggerFactory loggers)
+/// <summary>Reports the unexpected exceptions of HTTP and gRPC handlers. Thread-safe.</summary>
+internal sealed class InternalErrorReporter(NodeService node)
 {
-    private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");
-    private readonly LogThrottle _throttle = new(intervalMs: 1000);
-
-    /// <summary>Logs the exception.</summary>
-    /// <param name="method">The HTTP method, or the full name of the gRPC method.</param>
+    /// <summary>Logs the exception, or stops the node if it shows a broken invariant.</summary>
     /// <returns>The error for the client. It does not reveal the exception.</returns>
-    public Problem Report(string method, Exception exception)
+    public Problem Report(Exception exception)
     {
-        if (_throttle.TryPass(Environment.TickCount64, out _))
-        {
-            ClientLog.RequestFailed(_log, method, node.StatusOrNull?.Term ?? 0, node.StatusOrNull?.AppliedIndex ?? 0, exception);
-        }
-
+        node.Host.Supervisor.Report(Job.Request, exception);
         return new Problem(ProblemType.Internal, "Unexpected error. This node's log has the details.");
     }
 }

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Net.Sockets;
-using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Server.Connections;
@@ -50,15 +49,15 @@ internal sealed class RequestScope(
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
             }
         }
-        catch (Exception exception) when (exception is ConnectionResetException or OperationCanceledException or SocketException)
+        catch (Exception exception) when (exception is (IOException and not BadHttpRequestException) or OperationCanceledException or SocketException)
         {
-            // The client has disconnected.
+            // The client has left. Every call to Kestrel's reader throws from then on, even before RequestAborted is cancelled.
             request.Audit?.End(AuditEntry.Cancelled, IsCutOff(context));
             context.Abort();
         }
         catch (Exception exception)
         {
-            request.Problem = ToProblem(context, exception);
+            request.Problem = ToProblem(exception);
         }
 
         try
@@ -85,14 +84,14 @@ internal sealed class RequestScope(
     private static bool MustFlush(HttpContext context) => context.Response.HasStarted
         || (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Response.BodyWriter.UnflushedBytes > MemoryBudget.FreeBytes);
 
-    private Problem ToProblem(HttpContext context, Exception exception) => exception switch
+    private Problem ToProblem(Exception exception) => exception switch
     {
         AccessDeniedException denied => Authorizer.Refuse(denied.IsAuthenticated),
         RevisionCompactedException compacted => OutcomeMapper.Of(compacted),
         BadHttpRequestException { StatusCode: StatusCodes.Status408RequestTimeout } => new Problem(ProblemType.RequestTimeout, exception.Message),
         BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge } => new Problem(ProblemType.ValueTooLarge, exception.Message),
         BadHttpRequestException => new Problem(ProblemType.InvalidRequest, exception.Message),
-        _ => internalErrors.Report(context.Request.Method, exception),
+        _ => internalErrors.Report(exception),
     };
 
     /// <summary>Writes the error, or aborts a response that has already begun.</summary>

@@ -146,6 +146,8 @@ internal sealed class ServerMetrics(
         Add("raftstore_certificate_expiry_timestamp_seconds", "When this node's certificate `for` clients or nodes, or its CA, expires, in seconds since 1970.",
             "for", () => node.Certificates.Select(files => (files.Purpose, (files.Current.FirstExpiry - DateTime.UnixEpoch).TotalSeconds)));
         Add("raftstore_audit_lines_dropped_total", "Lines of the audit log that could not be written. Only with --audit-log.", () => audit?.Dropped);
+        Add("raftstore_contained_failures_total", "Unexpected errors that ended only a request, a connection or a background job. The log has details.",
+            () => node.Host.Supervisor.ContainedCount);
         Add("raftstore_client_connections", "Open client connections.", () => connections.Limiter.Count);
         Add("raftstore_client_connections_limit", "The limit on client connections.", () => connections.Limiter.Limit);
         Add("raftstore_client_connections_closed_total", "Connections closed because a limit was reached.", () => connections.Limiter.ClosedCount);

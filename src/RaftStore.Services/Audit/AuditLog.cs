@@ -47,7 +47,11 @@ internal sealed class AuditLog : IAsyncDisposable
         RateLimitPartition.GetTokenBucketLimiter((line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name, line.Lease != 0),
             _ => new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) }));
 
+    /// <summary>The lines that are being written. They outlast a restart of the writer.</summary>
+    private readonly ArrayBufferWriter<byte> _batch = new(2 * BatchBytes);
+
     private readonly Task _writing;
+    private int _batchLines;
     private IAppendFile? _file;
     private long _waitingBytes;
     private long _dropped;
@@ -59,13 +63,12 @@ internal sealed class AuditLog : IAsyncDisposable
     private long _writingSince;
 
     /// <summary>Opens the file. If that fails, the log keeps trying, and <see cref="Failure"/> says why.</summary>
-    /// <param name="time">Measures how long a write takes.</param>
-    public AuditLog(AuditSettings settings, string node, ILogger log, TimeProvider? time = null)
+    public AuditLog(AuditSettings settings, string node, Supervisor supervisor, ILogger log)
     {
         _settings = settings;
         _node = node;
         _log = log;
-        _time = time ?? TimeProvider.System;
+        _time = supervisor.Time;
         try
         {
             _file = IAppendFile.Open(settings.Path);
@@ -75,7 +78,7 @@ internal sealed class AuditLog : IAsyncDisposable
             NoteError(e);
         }
 
-        _writing = Task.Run(WriteAllAsync);
+        _writing = supervisor.RunAsync(Job.AuditLog, () => Offload.RunAsync(WriteAllAsync), NoteError);
     }
 
     /// <summary>How many lines were lost because they could not be written.</summary>
@@ -138,36 +141,53 @@ internal sealed class AuditLog : IAsyncDisposable
     }
 
     /// <summary>Waits for a task, but at most for <see cref="CheckInterval"/>.</summary>
-    private static async Task WaitBrieflyAsync(Task task) => await task.WaitAsync(CheckInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    private async Task WaitBrieflyAsync(Task task) => await task.WaitAsync(CheckInterval, _time).SuppressThrowing();
 
     private async Task WriteAllAsync()
     {
-        ArrayBufferWriter<byte> batch = new(2 * BatchBytes);
-        while (await WaitForLinesAsync())
+        ArrayBufferWriter<byte> formatted = new();
+        while (_batchLines > 0 || await WaitForLinesAsync())
         {
-            int lines = 0;
-            while (batch.WrittenCount < BatchBytes && _waiting.Reader.TryRead(out AuditLine? line))
+            while (_batch.WrittenCount < BatchBytes && _waiting.Reader.TryRead(out AuditLine? line))
             {
-                Format(batch, line);
-                Interlocked.Add(ref _waitingBytes, -line.Bytes);
-                lines++;
+                AddToBatch(line, formatted);
             }
 
-            while (!await TryWriteAsync(batch.WrittenMemory))
+            while (!await TryWriteAsync(_batch.WrittenMemory))
             {
                 if (!_settings.RefusesWhenFull || _isStopping)
                 {
-                    Interlocked.Add(ref _dropped, lines);
+                    Interlocked.Add(ref _dropped, _batchLines);
                     break;
                 }
 
-                await Task.Delay(CheckInterval);
+                await Task.Delay(CheckInterval, _time);
             }
 
-            batch.ResetWrittenCount();
+            _batch.ResetWrittenCount();
+            _batchLines = 0;
         }
 
         Close();
+    }
+
+    /// <param name="formatted">A buffer for the line, so that one that cannot be formatted does not damage the others.</param>
+    private void AddToBatch(AuditLine line, ArrayBufferWriter<byte> formatted)
+    {
+        Interlocked.Add(ref _waitingBytes, -line.Bytes);
+        formatted.ResetWrittenCount();
+        try
+        {
+            Format(formatted, line);
+        }
+        catch
+        {
+            Interlocked.Increment(ref _dropped);
+            throw;
+        }
+
+        _batch.Write(formatted.WrittenSpan);
+        _batchLines++;
     }
 
     /// <summary>Keeps checking the file while there is nothing to write.</summary>
@@ -221,7 +241,7 @@ internal sealed class AuditLog : IAsyncDisposable
         if (_file is { IsAtPath: false })
         {
             Close();
-            await Task.Delay(CreationDelay);
+            await Task.Delay(CreationDelay, _time);
         }
 
         _file ??= IAppendFile.Open(_settings.Path);
@@ -264,12 +284,12 @@ internal sealed class AuditLog : IAsyncDisposable
 
     private void NoteError(Exception error)
     {
-        if (_error is null)
+        bool isNew = _error is null;
+        _error = $"{Destination} cannot be written: {error.Message}";
+        if (isNew)
         {
             SecurityLog.AuditFailed(_log, _settings.Path, error.Message);
         }
-
-        _error = $"{Destination} cannot be written: {error.Message}";
     }
 
     private static void FormatFlag(Utf8JsonWriter json, ReadOnlySpan<byte> name, bool? value)

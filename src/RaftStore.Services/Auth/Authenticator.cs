@@ -131,7 +131,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         long expiresMs = nowMs + settings.LoginMs + (settings.LoginMs / 8);
         if (extendedMs < nowMs + settings.LoginMs && Interlocked.CompareExchange(ref known.ExtendedMs, expiresMs, extendedMs) == extendedMs)
         {
-            _ = ProposeAsync();
+            host.Supervisor.Start(Job.Request, ProposeAsync, _ => Volatile.Write(ref known.ExtendedMs, extendedMs));
         }
 
         async Task ProposeAsync()

@@ -45,8 +45,12 @@ internal sealed class Authorizer(ReplicaHost host)
         }
     }
 
-    /// <summary>Completes when an authenticated caller's permissions no longer meet a condition on this node, or when the wait is cancelled.</summary>
-    public async Task WhenDeniedAsync(Caller caller, Func<AccountPermissions, bool> isAllowed, CancellationToken cancellationToken)
+    /// <summary>Completes when an authenticated caller's permissions no longer meet a condition on this node, or when the wait is cancelled. It also
+    /// completes if the check itself fails, so that no stream outlives it.</summary>
+    public Task WhenDeniedAsync(Caller caller, Func<AccountPermissions, bool> isAllowed, CancellationToken cancellationToken) =>
+        host.Supervisor.RunAsync(Job.AccessCheck, () => WaitUntilDeniedAsync(caller, isAllowed, cancellationToken));
+
+    private async Task WaitUntilDeniedAsync(Caller caller, Func<AccountPermissions, bool> isAllowed, CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
         {

@@ -1,6 +1,7 @@
 using RaftStore.Backup;
 using RaftStore.Contracts;
 using RaftStore.Kv;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Services.Backup;
 
@@ -144,7 +145,7 @@ internal sealed class BackupScheduler
     public void Start()
     {
         _stopped = NewSignal();
-        _thread.Start("raftstore-backup", Run);
+        _thread.Start(_host.Supervisor, Run);
     }
 
     /// <summary>Abandons a running backup, and archives the last changes if the target responds quickly.</summary>
@@ -158,6 +159,10 @@ internal sealed class BackupScheduler
     }
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>True for a failure of the target, a lack of memory or a shutdown. <see cref="Error"/> describes these.</summary>
+    private static bool IsExpected(Exception failure) => failure is BackupException
+        or StorageException or IOException or UnauthorizedAccessException or RevisionCompactedException or OperationCanceledException;
 
     private void Abort() => _aborted.Cancel();
 
@@ -231,13 +236,13 @@ internal sealed class BackupScheduler
 
             (job.Error, job.BackoffMs) = (null, 0);
         }
-        catch (KvInvariantException broken)
-        {
-            // Stop the node: its in-memory state is corrupt, so any further response could be wrong.
-            _host.Fail(broken);
-        }
         catch (Exception failure)
         {
+            if (!IsExpected(failure))
+            {
+                _host.Supervisor.Report(Job.Backups, failure);
+            }
+
             Fail(job, failure);
         }
 

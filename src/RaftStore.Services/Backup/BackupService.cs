@@ -33,12 +33,6 @@ internal sealed class BackupService(ReplicaHost host, Authorizer permissions, Se
             return new Problem(ProblemType.Overloaded,
                 "The backup was cut off: the values overwritten meanwhile did not fit into --max-memory. Retry under less write load, or on a larger node.");
         }
-        catch (KvInvariantException broken)
-        {
-            // Stop the node: its in-memory state is corrupt, so any further response could be wrong.
-            host.Fail(broken);
-            throw;
-        }
         finally
         {
             Interlocked.Decrement(ref _streams);

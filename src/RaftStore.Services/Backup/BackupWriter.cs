@@ -164,6 +164,7 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
                 Keep(reader.KeepChangesAfter(view.Revision));
             }, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
+            host.Supervisor.Failpoint?.Invoke(Job.Backups);
             Publish(manifest => manifest.With(file, view.AppliedIndex).WithRepaired([.. repaired.Where(lost => lost.Revision <= file.Revision)]));
             Volatile.Write(ref _archived, view.Revision);
         }

@@ -7,7 +7,7 @@ internal abstract class BlockingThread
     public static BlockingThread Real { get; } = new RealThread();
 
     /// <summary>Starts the thread. Call this method once.</summary>
-    public virtual void Start(string name, Action run) => new Thread(run.Invoke) { Name = name, IsBackground = true }.UnsafeStart();
+    public virtual void Start(Supervisor supervisor, Action run) => supervisor.StartThread(Job.Backups, "raftstore-backup", run);
 
     /// <summary>Blocks until a task has ended, with or without success. Call this method only on the thread.</summary>
     /// <returns>False if the timeout came first.</returns>

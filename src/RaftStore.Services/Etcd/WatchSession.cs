@@ -85,8 +85,8 @@ internal sealed class WatchSession : IAsyncDisposable
         _call = call;
         _responses = responses;
         _end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
-        _woken = new(ServeWokenAsync);
-        _catchingUp = new(CatchUpAsync);
+        _woken = new(host.Supervisor, ServeWokenAsync);
+        _catchingUp = new(host.Supervisor, CatchUpAsync);
 
         // When a watch starts at a past revision, etcd's clients expect all the past changes in one response.
         _owner = watches.NewOwner(call.Service.Caller);
@@ -485,9 +485,16 @@ internal sealed class WatchSession : IAsyncDisposable
     /// <summary>Requests that arrive while a notification is pending share the next one, because the pending one may have an older revision.</summary>
     private async Task ServeProgressRequestsAsync()
     {
-        for (int count = 1; count > 0; count = Interlocked.Add(ref _progressRequests, -count))
+        try
         {
-            await SendProgressAsync();
+            for (int count = 1; count > 0; count = Interlocked.Add(ref _progressRequests, -count))
+            {
+                await SendProgressAsync();
+            }
+        }
+        catch (Exception failure)
+        {
+            Fail(failure);
         }
     }
 

@@ -3,7 +3,7 @@ namespace RaftStore.Services.Etcd;
 /// <summary>A queue whose consumer runs only while there are items. An empty queue has no task. Thread-safe.</summary>
 /// <param name="consume">Takes at least one item, and must not throw. The calls never overlap. Each starts on the thread pool, or on the
 /// <see cref="SynchronizationContext"/> of the queue's creator, so that a long queue takes turns with other work.</param>
-internal sealed class WorkQueue<T>(Func<Task> consume) : IThreadPoolWorkItem
+internal sealed class WorkQueue<T>(Supervisor supervisor, Func<Task> consume) : IThreadPoolWorkItem
 {
     private readonly SynchronizationContext? _context = SynchronizationContext.Current;
 
@@ -60,7 +60,7 @@ internal sealed class WorkQueue<T>(Func<Task> consume) : IThreadPoolWorkItem
     }
 
     /// <summary>Calls the consumer. Called by the thread pool.</summary>
-    public void Execute() => _ = ConsumeAsync();
+    public void Execute() => supervisor.Start(Job.Request, ConsumeAsync);
 
     private async Task ConsumeAsync()
     {
@@ -79,15 +79,5 @@ internal sealed class WorkQueue<T>(Func<Task> consume) : IThreadPoolWorkItem
         Schedule();
     }
 
-    private void Schedule()
-    {
-        if (_context is null)
-        {
-            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
-        }
-        else
-        {
-            _context.Post(static queue => ((WorkQueue<T>)queue!).Execute(), this);
-        }
-    }
+    private void Schedule() => Offload.Resume(this, _context);
 }

@@ -40,7 +40,7 @@ internal sealed partial class FairQueuing : IDisposable
         _settings = settings;
         _isEnabled = !settings.DisablesFairQueuing;
         _log = loggers.CreateLogger("RaftStore.Http");
-        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? host.ProcessorCount : int.MaxValue), host.Time);
+        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? host.ProcessorCount : int.MaxValue), host.Supervisor);
         _operators = Adaptive("operators");
         _writes = Adaptive("writes");
         _reads = Adaptive("reads");
@@ -50,7 +50,7 @@ internal sealed partial class FairQueuing : IDisposable
         long ApplyTimeUs() => host.StartedReplica.Counters.ApplyTimeUs;
 
         PriorityLevel Adaptive(string name) =>
-            new(name, new AdaptiveLimit(MinSeats, MaxSeats, TimeSpan.FromMilliseconds(settings.QueueDelayTargetMs), ApplyTimeUs), host.Time)
+            new(name, new AdaptiveLimit(MinSeats, MaxSeats, TimeSpan.FromMilliseconds(settings.QueueDelayTargetMs), ApplyTimeUs), host.Supervisor)
             {
                 MaxWaitingBytes = host.Budget.FairQueueBytes,
                 Background = _scans,

@@ -62,6 +62,7 @@ internal sealed class HealthService(
             "Add a user with --no-password and the permission members for its peer certificate, or give it --join-token-file. See 'Nodes' in docs/users.md."),
         new("issuers", Warning, FindFailingIssuers,
             "Logins go on with the stored keys, but new keys do not work, and withdrawn ones do not stop. Check the issuer, its URL and its CA."),
+        new("jobs", Warning, FindFailingJobs, "The node starts it again by itself. Please report the stack trace in its log. If this lasts, restart the node."),
     ];
 
     private DateTime Now => node.Host.Time.GetUtcNow().UtcDateTime;
@@ -263,6 +264,18 @@ internal sealed class HealthService(
 
     private HealthFault? FindFailingIssuers() =>
         string.Join(' ', issuers.Failures) is { Length: > 0 } failures ? new("The keys of an issuer cannot be refreshed", failures) : null;
+
+    private HealthFault? FindFailingJobs()
+    {
+        JobFailure[] failures = node.Host.Supervisor.FindFailingJobs();
+        if (failures.Length == 0)
+        {
+            return null;
+        }
+
+        string names = string.Join(", ", failures.Select(failure => failure.Job.Name));
+        return new($"A background job has failed ({names})", string.Join(' ', failures.Select(failure => failure.Error.ReplaceLineEndings(" "))));
+    }
 
     private HealthFault? FindBadCertificate()
     {

@@ -3,7 +3,7 @@ namespace RaftStore.Services.Leases;
 /// <summary>Batches requests about leases. One batch is in flight at a time, and the requests that arrive meanwhile share the next. If they do not fit into
 /// one batch, the connections take turns, so that a flood on one connection cannot make other clients' leases expire. Thread-safe.</summary>
 /// <param name="sendAsync">Sends at most <see cref="RenewLeasesCommand.MaxCount"/> ids, and returns a result for each. It must end by a deadline.</param>
-internal sealed class LeaseBatcher<T>(Func<long[], Task<T[]>> sendAsync)
+internal sealed class LeaseBatcher<T>(Supervisor supervisor, Func<long[], Task<T[]>> sendAsync)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<int, Queue<Request>> _waiting = [];
@@ -35,7 +35,7 @@ internal sealed class LeaseBatcher<T>(Func<long[], Task<T[]>> sendAsync)
 
         if (!wasSending)
         {
-            _ = SendAllAsync();
+            supervisor.Start(Job.LeaseBatches, SendAllAsync, FailWaiting);
         }
 
         return request.Task;
@@ -55,9 +55,17 @@ internal sealed class LeaseBatcher<T>(Func<long[], Task<T[]>> sendAsync)
             }
             catch (Exception exception)
             {
-                // Pass the exception to every caller, to be reported as an unexpected error.
                 batch.ForEach(request => request.TrySetException(exception));
+                supervisor.Report(Job.LeaseBatches, exception);
             }
+        }
+    }
+
+    private void FailWaiting(Exception failure)
+    {
+        for (List<Request> batch = TakeBatch(); batch.Count > 0; batch = TakeBatch())
+        {
+            batch.ForEach(request => request.SetException(failure));
         }
     }
 

@@ -33,10 +33,10 @@ internal sealed class LeaseService
         _host = host;
         _store = store;
         _permissions = permissions;
-        _catchingUp = new LeaseBatcher<Problem?>(CatchUpAsync);
-        _inMemory = new LeaseBatcher<KvResult?>(RenewInMemoryAsync);
-        _logged = new LeaseBatcher<ChangeOutcome>(RenewInLogAsync);
-        _queries = new LeaseBatcher<long?>(QueryAsync);
+        _catchingUp = new LeaseBatcher<Problem?>(host.Supervisor, CatchUpAsync);
+        _inMemory = new LeaseBatcher<KvResult?>(host.Supervisor, RenewInMemoryAsync);
+        _logged = new LeaseBatcher<ChangeOutcome>(host.Supervisor, RenewInLogAsync);
+        _queries = new LeaseBatcher<long?>(host.Supervisor, QueryAsync);
     }
 
     private KvView? View => _host.StartedReplica.View;

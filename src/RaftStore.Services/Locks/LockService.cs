@@ -163,7 +163,7 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         bool revokes = request.Lease == 0;
         if (!await TryLeaveAsync(cleanup, ticket, revokes))
         {
-            _ = KeepLeavingAsync(cleanup, ticket, revokes);
+            host.Supervisor.Start(Job.Request, () => KeepLeavingAsync(cleanup, ticket, revokes));
             Problem problem = waited.Problem ?? new(ProblemType.Timeout,
                 "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock until your ttl expires.");
             return LockOutcome.Refused(problem with { IsOutcomeUnknown = true });

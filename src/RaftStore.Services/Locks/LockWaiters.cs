@@ -28,12 +28,12 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
             if (!_isFollowing)
             {
                 _isFollowing = true;
-                _ = FollowAsync();
+                host.Supervisor.Start(Job.LockWaits, FollowAsync, _ => StopFollowing());
             }
         }
 
         TimeSpan wait = TimeSpan.FromMilliseconds(Math.Clamp(Math.Ceiling(waitMs / host.Clock.Factor), 0, int.MaxValue));
-        using ITimer timeout = host.Time.CreateTimer(Waiter.GiveUp, waiter, wait, Timeout.InfiniteTimeSpan);
+        using ITimer timeout = host.Supervisor.StartTimer(Job.Request, () => Waiter.GiveUp(waiter), wait, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Waiter.GiveUp, waiter);
         bool isWoken = await waiter.Task;
         lock (_gate)
@@ -49,7 +49,7 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
         // The caller holds the lock.
         await Task.Yield();
         TimeSpan interval = TimeSpan.FromMilliseconds(maxStalenessMs / 2);
-        using ITimer checking = host.Time.CreateTimer(_ => WakeAllIfStale(), state: null, interval, interval);
+        using ITimer checking = host.Supervisor.StartTimer(Job.LockWaits, WakeAllIfStale, interval, interval, _ => WakeAll());
         await host.StartedReplica.WaitUntilAsync(WakeDecided);
     }
 
@@ -72,11 +72,24 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
 
     private void WakeAllIfStale()
     {
-        if (host.Clock.NowMs - host.StartedReplica.Status.FreshAsOfMs <= maxStalenessMs)
+        if (host.Clock.NowMs - host.StartedReplica.Status.FreshAsOfMs > maxStalenessMs)
         {
-            return;
+            WakeAll();
         }
+    }
 
+    /// <summary>After a failure, each request checks its own claim. The first one that waits again starts a new job.</summary>
+    private void StopFollowing()
+    {
+        lock (_gate)
+        {
+            _isFollowing = false;
+            WakeAll();
+        }
+    }
+
+    private void WakeAll()
+    {
         lock (_gate)
         {
             _waiting.RemoveWhere(waiter => waiter.TrySetResult(true));

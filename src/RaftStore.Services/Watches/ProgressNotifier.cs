@@ -12,7 +12,7 @@ namespace RaftStore.Services.Watches;
 /// <param name="intervalMs">The interval, in milliseconds.</param>
 /// <param name="revisions">Returns the revision that idle watches have reached, the revision in the middle of the history, and a running count of
 /// the store's changes.</param>
-internal sealed class ProgressNotifier(TimeProvider time, int intervalMs, Func<(long Latest, long Middle, long Changes)> revisions)
+internal sealed class ProgressNotifier(Supervisor supervisor, int intervalMs, Func<(long Latest, long Middle, long Changes)> revisions)
 {
     /// <summary>About as many watches as one Kubernetes API server has. Notifying them in every tick takes less than 1% of a core.</summary>
     public const int MaxEarly = 128;
@@ -40,7 +40,7 @@ internal sealed class ProgressNotifier(TimeProvider time, int intervalMs, Func<(
             ProgressSubscription subscription = new(watch) { Queued = (_tick - _ticksPerInterval, 0, 0) };
             _queue.AddFirst(subscription.Node);
             TimeSpan period = TimeSpan.FromMilliseconds(intervalMs / _ticksPerInterval);
-            _timer ??= time.CreateTimer(static notifier => ((ProgressNotifier)notifier!).Tick(), this, period, period);
+            _timer ??= supervisor.StartTimer(Job.WatchProgress, Tick, period, period);
             return subscription;
         }
     }

@@ -29,6 +29,9 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     /// <summary>The number of watches in the group.</summary>
     public int Members { get; private set; }
 
+    /// <summary>True after <see cref="Abandon"/>.</summary>
+    public bool IsAbandoned => Volatile.Read(ref _after) == long.MaxValue;
+
     /// <summary>Counts a new watch.</summary>
     public void Join()
     {
@@ -100,6 +103,9 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
             Wake(quietUpTo);
         }
     }
+
+    /// <summary>Tells the watches that the group gets no more messages. They read the rest from history, and then end.</summary>
+    public void Abandon() => Restart(long.MaxValue);
 
     /// <summary>Finds the messages after a watch's revision.</summary>
     /// <param name="permitBytes">The size of the watch's memory permit; null if it has none.</param>

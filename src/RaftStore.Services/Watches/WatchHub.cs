@@ -55,7 +55,6 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
     /// <summary>Guards the index and the lists below. This lock is also held while a watch is added or removed.</summary>
     private readonly Lock _gate = new();
-    private readonly WatchIndex _index = new();
     private readonly List<WatchGroup> _found = [];
 
     /// <summary>The changes that have been copied out of the store, but not dispatched yet.</summary>
@@ -69,6 +68,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>The groups that are out of the index until the current dispatch ends.</summary>
     private readonly List<WatchGroup> _deferred = [];
     private readonly WatchBacklog _backlog = new();
+    private WatchIndex _index = new();
 
     /// <summary>The limit on the total size of unread messages. Without a backlog, a burst of large values would force a watch to read from history, which may
     /// already be compacted.</summary>
@@ -134,13 +134,11 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         {
             if (!_isFollowing)
             {
-                _isFollowing = true;
                 _suspected = WatchStallReason.None;
                 _stall = WatchStallReason.None;
                 _unseen = host.StartedReplica.OpenReader(ReaderKind.Node);
                 Volatile.Write(ref _seen, Math.Max(_seen, (_unseen?.View ?? view).Revision));
                 _revisionLead = RevisionLead(view);
-                _ = FollowAsync();
             }
 
             if (_index.Get(query) is not { } group)
@@ -152,6 +150,12 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             group.Join();
             _watches++;
             _watchesWithPrevious += query.WantsPrevious ? 1 : 0;
+            if (!_isFollowing)
+            {
+                _isFollowing = true;
+                host.Supervisor.Start(Job.WatchDispatch, FollowAsync, _ => AbandonWatches());
+            }
+
             return group;
         }
     }
@@ -164,7 +168,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             group.Leave(member);
             _watches--;
             _watchesWithPrevious -= group.Query.WantsPrevious ? 1 : 0;
-            if (group.Members == 0)
+            if (group.Members == 0 && !group.IsAbandoned)
             {
                 _index.Remove(group);
             }
@@ -175,22 +179,37 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     {
         // The caller holds the lock.
         await Task.Yield();
-        try
+        while (await FollowOnceAsync(host.StartedReplica))
         {
-            while (await FollowOnceAsync(host.StartedReplica))
+            int watches = _told.Sum(group => group.Members);
+            if (watches >= WatchesPerMs)
             {
-                int watches = _told.Sum(group => group.Members);
-                if (watches >= WatchesPerMs)
-                {
-                    await host.DelayAsync(Math.Min(watches / WatchesPerMs, MaxGatherMs));
-                }
+                await host.DelayAsync(Math.Min(watches / WatchesPerMs, MaxGatherMs));
             }
         }
-        catch (Exception broken)
+    }
+
+    /// <summary>Ends all watches after a failure, because they could miss changes. Nothing of the failed dispatch is kept for the next watch.</summary>
+    private void AbandonWatches()
+    {
+        lock (_gate)
         {
-            // Stop the node, because its watches would otherwise miss changes silently.
-            host.Fail(broken);
-            throw;
+            List<WatchGroup> groups = [.. _deferred];
+            _index.ForEach(groups.Add);
+            _index = new WatchIndex();
+            _isFollowing = false;
+            _deferred.Clear();
+            _copied.Clear();
+            _open.Clear();
+            _told.Clear();
+            _afterDispatch.Clear();
+            foreach (WatchGroup group in groups)
+            {
+                host.Supervisor.TryRun(Job.Request, group.Abandon);
+            }
+
+            _unseen?.Dispose();
+            _unseen = null;
         }
     }
 
@@ -212,8 +231,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         lock (_gate)
         {
             _told.Clear();
-            _isFollowing = !_index.IsEmpty && reason != RefusalReason.ShuttingDown;
-            using KvReader? reader = _isFollowing ? replica.OpenReader(ReaderKind.Node, _unseen) : null;
+            bool goesOn = !_index.IsEmpty && reason != RefusalReason.ShuttingDown;
+            using KvReader? reader = goesOn ? replica.OpenReader(ReaderKind.Node, _unseen) : null;
             if (reader is not null && replica.Status.Divergence is null)
             {
                 Follow(reader);
@@ -228,7 +247,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             }
 
             _afterDispatch.Clear();
-            return _isFollowing;
+            _isFollowing = goesOn;
+            return goesOn;
         }
     }
 
@@ -398,6 +418,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
                 continue;
             }
 
+            host.Supervisor.Failpoint?.Invoke(Job.WatchDispatch);
             group.Publish(message);
             _told.Add(group);
         }

@@ -37,7 +37,7 @@ internal sealed class WatchReader
                 return;
             }
 
-            using ITimer timer = host.Time.CreateTimer(static signal => ((WakeSignal)signal!).Wake(), _signal, Left(), Timeout.InfiniteTimeSpan);
+            using ITimer timer = host.Supervisor.StartTimer(Job.Request, _signal.Wake, Left(), Timeout.InfiniteTimeSpan);
             await _signal.WaitAsync(cancellationToken);
         }
 

@@ -25,7 +25,7 @@ internal sealed partial class WatchService(
 
     /// <summary>Schedules the progress notifications of etcd's API.</summary>
     public ProgressNotifier Progress => LazyInitializer.EnsureInitialized(ref field, () => new ProgressNotifier(
-        host.Time, settings.EtcdProgressMs, () => host.Replica?.View is { } view ? (_hub.Seen, view.MiddleRevision, view.ChangeCount) : default));
+        host.Supervisor, settings.EtcdProgressMs, () => host.Replica?.View is { } view ? (_hub.Seen, view.MiddleRevision, view.ChangeCount) : default));
 
     /// <summary>Creates the owner for the watches of one request.</summary>
     public WatchOwner NewOwner(in Caller caller) => new(host, _hub, fairness, caller);

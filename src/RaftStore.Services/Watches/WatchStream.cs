@@ -91,11 +91,12 @@ internal sealed class WatchStream : IDisposable
     /// changes were compacted or too large for the memory budget.</summary>
     public long ResumeAt { get; private set; }
 
-    /// <summary>True if this node no longer gets the cluster's changes. The caller must end the stream, so that its client moves to another node.</summary>
+    /// <summary>True if this node no longer gets the cluster's changes, or if the hub has failed. The caller must end the stream, so that its client
+    /// resumes it.</summary>
     /// <remarks>If the node is already stalled when a watch is opened, the watch reports the stall only after the hub's next periodic check. Reporting the
     /// stall at once would make a client with only one endpoint reconnect in a busy loop.</remarks>
-    public bool IsStalled => Hub.Stalls != _stallsAtStart
-        && (Hub.Stall == WatchStallReason.Behind || (Hub.Stall == WatchStallReason.NoLeader && Owner.NeedsLeader));
+    public bool IsStalled => _group.IsAbandoned || (Hub.Stalls != _stallsAtStart
+        && (Hub.Stall == WatchStallReason.Behind || (Hub.Stall == WatchStallReason.NoLeader && Owner.NeedsLeader)));
 
     private ReplicaHost Host => Owner.Host;
 
@@ -198,7 +199,7 @@ internal sealed class WatchStream : IDisposable
         }
         else if (next == NextRead.AfterPause)
         {
-            _ = WakeLaterAsync();
+            Host.Supervisor.Start(Job.Request, WakeLaterAsync);
         }
     }
 

@@ -113,7 +113,7 @@ internal static class RecoverCommand
         // Count one revision for each entry that is skipped or lost. Recovery discards these entries, but the old cluster may have applied them.
         KvView view = state.Store.Current;
         (long, long) last = (lastKnownIndex, view.Revision + lastKnownIndex - view.AppliedIndex);
-        long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+        long nowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
         RestoredCluster plan = RestoredCluster.Create(state.Identity.Cluster, state.Identity.Name, peer, last, nowMs, bump)
             ?? throw new SettingsException($"{Name}: {RevisionBump.TooHigh} Give a smaller --bump-revision.");
         RecoveryReport.Write(output, path, state, plan);

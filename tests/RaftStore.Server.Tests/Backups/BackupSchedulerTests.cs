@@ -4,6 +4,7 @@ using RaftStore.Backup;
 using RaftStore.Cluster.Settings;
 using RaftStore.Contracts;
 using RaftStore.Kv.Store;
+using RaftStore.Node.Supervision;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Tests.Backups;
@@ -40,6 +41,25 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         long last = await PutAsync(rest[0]);
 
         Assert.All(await Task.WhenAll(rest.Select(node => ArchivedAsync(node, last))), status => Assert.NotNull(status.LastSuccess));
+        Assert.Equal(last, Assert.Single(Catalog().Ranges()).LastRevision);
+        Assert.Equal(last - 1, RestoredKeys());
+    }
+
+    [Fact]
+    public async Task Archiving_ThrowsBeforeItsManifest_ResumesWithoutAGap()
+    {
+        RaftStoreServer node = await StartAsync();
+        await ArchivedAsync(node, await PutAsync(node));
+        node.Supervisor.Failpoint = job => Assert.NotEqual(Job.Backups, job);
+
+        long unarchived = await PutAsync(node);
+
+        BackupStatus failing = await StatusAsync(node, "the failure is reported", status => status.LastError is not null);
+        Assert.True(failing.ArchivedRevision < unarchived);
+        await Eventually.HoldsAsync("the job is named", () => node.Supervisor.FindFailingJobs() is [{ Job.Name: "backups" }]);
+        node.Supervisor.Failpoint = null;
+        long last = await PutAsync(node);
+        await ArchivedAsync(node, last);
         Assert.Equal(last, Assert.Single(Catalog().Ranges()).LastRevision);
         Assert.Equal(last - 1, RestoredKeys());
     }

@@ -20,7 +20,7 @@ public sealed class JoinClientTests
         string url = $"http://{peerPort.LocalEndpoint}";
         ServerSettings settings = SettingSources.Load(["--name", "n4", "--join", url], new Hashtable(), "/nowhere/appsettings.json", TextWriter.Null)!;
         PeerNetwork peers = new(new PeerLimits { SilenceTimeoutMs = 20_000 }, new PeerSockets(new PeerCounterCollector()), NullLogger.Instance);
-        BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(peers, TimeProvider.System, joinTokenFile: null, failure => throw failure);
+        BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(peers, Supervisors.Strict(), joinTokenFile: null);
         using JoinClient exchange = new(settings, instance: 1, () => [url], environment, NullLogger.Instance);
 
         Task running = exchange.RunAsync();

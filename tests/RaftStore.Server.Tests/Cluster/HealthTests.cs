@@ -22,7 +22,8 @@ public sealed class HealthTests
 
         (_, string probe) = await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Get, "/readyz?verbose", null);
 
-        Assert.Equal(string.Concat(HealthFaults.Checks.Select(row => $"[+]{row.Check} ok\n")) + "ok\n", probe);
+        // Only a bug makes a job fail, so JobFailureTests has that fault.
+        Assert.Equal(string.Concat(HealthFaults.Checks.Select(row => $"[+]{row.Check} ok\n")) + "[+]jobs ok\nok\n", probe);
     }
 
     [Fact]

@@ -21,7 +21,7 @@ public sealed class ClientPipeWriterTests
     private readonly FakeTimeProvider _time = new();
     private readonly MemoryLimiter _unread;
 
-    public ClientPipeWriterTests() => (_unread = new(_time) { ThresholdFactor = 1 }).Resize(8 * ConnectionMemory.StepBytes);
+    public ClientPipeWriterTests() => (_unread = new(Supervisors.Strict(_time)) { ThresholdFactor = 1 }).Resize(8 * ConnectionMemory.StepBytes);
 
     [Fact]
     public async Task Response_Unread_HoldsAPermitUntilRead()
@@ -81,7 +81,7 @@ public sealed class ClientPipeWriterTests
         Client client = new(_unread, address: 1);
         DefaultHttpContext context = new();
         context.Features.Set(client.Owner);
-        MemoryLimiter responses = new(_time);
+        MemoryLimiter responses = new(Supervisors.Strict(_time));
         responses.Resize(1000);
         using MemoryLimiter.Permit earlier = responses.TryAcquire(new object(), 1000)!;
         var waiting = responses.HoldAsync(context, 1000).AsTask();
@@ -168,7 +168,7 @@ public sealed class ClientPipeWriterTests
     [Fact]
     public void Response_WithAReservation_IsNotChargedTwice()
     {
-        MemoryLimiter responses = new(_time);
+        MemoryLimiter responses = new(Supervisors.Strict(_time));
         responses.Resize(2 << 20);
         Client client = new(_unread, address: 1);
         using MemoryLimiter.Permit? reserved = responses.TryAcquire(client.Owner, 1 << 20);

@@ -2,12 +2,38 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
+using RaftStore.Cluster.Limits;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Connections;
 
 public sealed class ClientSocketOptionsTests
 {
+    // Defect, found by the fuzzer of conversations: the request and its connection stayed until the node stopped.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task WaitingRequest_ClientSendsMoreAndLeaves_Ends(bool resets)
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("max-memory", "128MiB"));
+        MemoryLimiter watches = server.Service<MemoryBudget>().Streams;
+        using Socket client = new(SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(enable: true, seconds: 0) };
+        await client.ConnectAsync(server.BaseAddress.Host, server.BaseAddress.Port);
+        await client.SendAsync("GET /v1/watch?key=a&progress=10m HTTP/1.1\r\nHost: localhost\r\n\r\n"u8.ToArray());
+        await client.ReceiveAsync(new byte[1000]);
+        Assert.NotEqual(0, watches.UsedBytes);
+
+        await client.SendAsync(new byte[25_000]);
+        client.Shutdown(SocketShutdown.Send);
+        if (resets)
+        {
+            client.Close();
+        }
+
+        await Eventually.HoldsAsync("the watch has ended", () => watches.UsedBytes == 0);
+    }
+
     [Fact]
     public async Task Connection_Accepted_IsProbedSeveralTimesBeforeItsTimeout()
     {

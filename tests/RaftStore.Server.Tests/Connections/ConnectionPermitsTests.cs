@@ -19,5 +19,5 @@ public sealed class ConnectionPermitsTests
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static void TakeAndForget(RateLimiter limit) => _ = new ConnectionPermits(limit.AttemptAcquire(), limit.AttemptAcquire());
+    private static void TakeAndForget(RateLimiter limit) => _ = new ConnectionPermits(limit.AttemptAcquire(), limit.AttemptAcquire(), Supervisors.Strict());
 }

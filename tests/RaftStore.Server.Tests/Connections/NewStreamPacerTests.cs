@@ -64,7 +64,7 @@ public sealed class NewStreamPacerTests
     {
         Transport transport = new(PipeReader.Create(new ReadOnlySequence<byte>(Burst)), new Pipe().Writer);
         DefaultConnectionContext connection = new() { Transport = transport };
-        ClientPipeWriter output = new(connection, client: default!, meter: null, new ActiveClientCounter(), NullLogger.Instance);
+        ClientPipeWriter output = new(connection, client: default!, meter: null, new ActiveClientCounter(), Supervisors.Strict(), NullLogger.Instance);
         Http2FrameRateLimiter frames = new(maxStreams: 100, retained);
         return new Http2FrameCountingReader(connection, transport, output, frames, retained ?? new RetainedStreams(output.Memory), pacer, NullLogger.Instance);
     }

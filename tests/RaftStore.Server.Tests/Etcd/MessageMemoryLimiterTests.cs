@@ -22,7 +22,7 @@ public sealed class MessageMemoryLimiterTests
     private readonly MemoryBudget _budget;
     private readonly MessageMemoryLimiter _memory;
 
-    public MessageMemoryLimiterTests() => _memory = new(_budget = new MemoryBudget(256 << 20, _time), _time);
+    public MessageMemoryLimiterTests() => _memory = new(_budget = new MemoryBudget(256 << 20, Supervisors.Strict(_time)), _time);
 
     // Defect: these were not counted, and 120 requests for a lease's keys ran a node out of memory.
     [Fact]

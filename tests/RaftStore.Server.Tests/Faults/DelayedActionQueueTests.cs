@@ -6,9 +6,21 @@ namespace RaftStore.Server.Tests.Faults;
 public sealed class DelayedActionQueueTests
 {
     [Fact]
+    public void Action_Throws_TheNextStillRuns()
+    {
+        using ManualResetEventSlim hasRun = new();
+        using DelayedActionQueue line = new(Supervisors.Reporting(_ => { }));
+
+        line.TryAdd(delayMs: 0, bytes: 1, () => throw new InvalidCastException());
+        line.TryAdd(delayMs: 0, bytes: 1, hasRun.Set);
+
+        Assert.True(hasRun.Wait(Eventually.Deadline));
+    }
+
+    [Fact]
     public void TryAdd_SameDelay_RunsInOrder()
     {
-        using DelayedActionQueue line = new();
+        using DelayedActionQueue line = new(Supervisors.Strict());
         long from = NodeClock.SystemMs;
         List<(int Number, long AfterMs)> happened = [];
         for (int number = 0; number < 100; number++)
@@ -31,7 +43,7 @@ public sealed class DelayedActionQueueTests
     [Fact]
     public void TryAdd_ShorterDelayLater_RunsFirst()
     {
-        using DelayedActionQueue line = new();
+        using DelayedActionQueue line = new(Supervisors.Strict());
         List<string> happened = [];
         Assert.True(line.TryAdd(60_000, 1, () => Add(happened, "late")));
         Assert.True(line.TryAdd(0, 1, () => Add(happened, "soon")));
@@ -43,7 +55,7 @@ public sealed class DelayedActionQueueTests
     [Fact]
     public void TryAdd_Full_IsRefused()
     {
-        using DelayedActionQueue line = new();
+        using DelayedActionQueue line = new(Supervisors.Strict());
 
         Assert.True(line.TryAdd(60_000, (int)DelayedActionQueue.MaxBytes, () => { }));
         Assert.False(line.TryAdd(0, 1, () => { }));
@@ -52,7 +64,7 @@ public sealed class DelayedActionQueueTests
     [Fact]
     public void TryAdd_AfterActionsRan_HasCapacityAgain()
     {
-        using DelayedActionQueue line = new();
+        using DelayedActionQueue line = new(Supervisors.Strict());
         using ManualResetEventSlim first = new();
         Assert.True(line.TryAdd(0, (int)DelayedActionQueue.MaxBytes, first.Set));
 
@@ -63,7 +75,7 @@ public sealed class DelayedActionQueueTests
     [Fact]
     public void Dispose_ActionWaiting_NeverRunsIt()
     {
-        DelayedActionQueue line = new();
+        DelayedActionQueue line = new(Supervisors.Strict());
         bool happened = false;
         line.TryAdd(60_000, 1, () => happened = true);
 

@@ -63,7 +63,7 @@ internal sealed class HostCluster : IAsyncDisposable
         NodeHost host = new(settings, NullLoggerFactory.Instance, failure => End(NodeFailure.From(failure).ExitCode, NodeFailure.From(failure).Line));
         host.Stopping.Register(() => End(0, "removed"));
         _hosts[settings.Name] = host;
-        await host.StartAsync(CancellationToken.None);
+        await host.StartAsync();
 
         void End(int exitCode, string line)
         {

@@ -127,14 +127,14 @@ public sealed class NodeHostTests
         Exception? failure = null;
         await using (NodeHost clone = new(settings, NullLoggerFactory.Instance, fatal => Volatile.Write(ref failure, fatal)))
         {
-            await clone.StartAsync(CancellationToken.None);
+            await clone.StartAsync();
             await Eventually.HoldsAsync("the clone exits", () => Volatile.Read(ref failure) is not null);
         }
 
         Assert.Contains("claimed to be n2", Assert.IsType<DataDirectoryException>(failure).Message);
         Assert.Null(cluster.EndOf("n2"));
         await using NodeHost again = new(settings, NullLoggerFactory.Instance, _ => { });
-        await Assert.ThrowsAsync<DataDirectoryException>(() => again.StartAsync(CancellationToken.None));
+        await Assert.ThrowsAsync<DataDirectoryException>(() => again.StartAsync());
     }
 
     // A report may time out, so the test repeats the start, as a supervisor does.
@@ -151,7 +151,7 @@ public sealed class NodeHostTests
         await Eventually.HoldsAsync("n1 knows why n2 is down", async () =>
         {
             await using NodeHost refused = new(cluster.SettingsOf("n2"), NullLoggerFactory.Instance, _ => { });
-            await Assert.ThrowsAsync<DataDirectoryException>(() => refused.StartAsync(CancellationToken.None));
+            await Assert.ThrowsAsync<DataDirectoryException>(() => refused.StartAsync());
             return cluster["n1"].OlderCopyPeers.Any(member => member.Name == "n2");
         });
 
@@ -235,7 +235,7 @@ public sealed class NodeHostTests
         await using NodeHost second = new(cluster.SettingsOf("n1") with { PeerListen = "127.0.0.1:0" },
             Microsoft.Extensions.Logging.Abstractions.NullLoggerFactory.Instance, _ => { });
 
-        await Assert.ThrowsAsync<DataDirectoryException>(() => second.StartAsync(CancellationToken.None));
+        await Assert.ThrowsAsync<DataDirectoryException>(() => second.StartAsync());
 
         await cluster.PutAsync("n1", "key", "value");
     }
@@ -286,7 +286,7 @@ public sealed class NodeHostTests
         using LineLogger log = new();
 
         await using NodeHost host = new(settings, log, _ => { });
-        await host.StartAsync(CancellationToken.None);
+        await host.StartAsync();
 
         Assert.Equal(isGiven, log.Lines.Any(line => line.Contains("--cluster")));
     }

@@ -10,7 +10,7 @@ public sealed class LeaseBatcherTests
     private readonly List<long[]> _batches = [];
     private readonly LeaseBatcher<long> _batcher;
 
-    public LeaseBatcherTests() => _batcher = new LeaseBatcher<long>(SendAsync);
+    public LeaseBatcherTests() => _batcher = new LeaseBatcher<long>(Supervisors.Reporting(_ => { }), SendAsync);
 
     [Fact]
     public async Task Requests_DuringABatch_ShareTheNextOne()

@@ -20,7 +20,7 @@ public sealed class MemoryBudgetTests
     [InlineData(1024, 672)]
     [InlineData(16_384, 12_192)]
     public void Quota_OfABudget_IsAsDocumented(long budgetMiB, long quotaMiB) =>
-        Assert.Equal(quotaMiB << 20, new MemoryBudget(budgetMiB << 20, TimeProvider.System).QuotaBytes);
+        Assert.Equal(quotaMiB << 20, new MemoryBudget(budgetMiB << 20, Supervisors.Strict()).QuotaBytes);
 
     [Theory]
     [InlineData(288, 330, 20, false, false)]
@@ -29,7 +29,7 @@ public sealed class MemoryBudgetTests
     [InlineData(8192, 300, 20, false, true)]
     [InlineData(288, 300, 190, false, true)]
     public void Memory_IsLowOnlyIfTheQuotaDoesNotProtectIt(long quotaMiB, long storeMiB, long heapMiB, bool wasLow, bool isLow) => Assert.Equal(isLow,
-        MemoryMonitor.IsLow(new(512 << 20, TimeProvider.System), new KvLimits { QuotaBytes = quotaMiB << 20 }, storeMiB << 20, heapMiB << 20, wasLow));
+        MemoryMonitor.IsLow(new(512 << 20, Supervisors.Strict()), new KvLimits { QuotaBytes = quotaMiB << 20 }, storeMiB << 20, heapMiB << 20, wasLow));
 
     // The budget of 384 MiB is the default in a container of 512 MiB.
     [Theory]
@@ -37,7 +37,7 @@ public sealed class MemoryBudgetTests
     [InlineData(400, 200, true)]
     [InlineData(432, 5000, false)]
     public void Collection_AfterALongPause_RunsInTheBackgroundUnlessMemoryRunsOut(long residentMiB, long pauseMs, bool isInBackground) =>
-        Assert.Equal(isInBackground, MemoryMonitor.MayCollectInBackground(new(384 << 20, TimeProvider.System), residentMiB << 20, pauseMs));
+        Assert.Equal(isInBackground, MemoryMonitor.MayCollectInBackground(new(384 << 20, Supervisors.Strict()), residentMiB << 20, pauseMs));
 
     [Fact]
     public void Shares_OfAnyTotalAndStore_AddUp()
@@ -67,7 +67,7 @@ public sealed class MemoryBudgetTests
     [InlineData(1024, 8)]
     public void Limiters_ManyClientsTakeAllTheyCan_StayWithinTheTotal(long totalMiB, int storeEighths)
     {
-        MemoryBudget budget = new(totalMiB * MiB, new FakeTimeProvider());
+        MemoryBudget budget = new(totalMiB * MiB, Supervisors.Strict(new FakeTimeProvider()));
         MemoryShares shares = new(budget.TotalBytes, budget.MaxStoreBytes * storeEighths / 8);
         budget.ReportStore(shares.StoreBytes);
         MemoryLimiter[] limiters = [budget.Requests, budget.Responses, budget.Watches, budget.SendBuffers, budget.Streams];
@@ -86,7 +86,7 @@ public sealed class MemoryBudgetTests
     [Fact]
     public void Streams_BesideManyGreedyClients_LeaveAModestOneAFew()
     {
-        MemoryLimiter streams = new MemoryBudget(512 * MiB, new FakeTimeProvider()).Streams;
+        MemoryLimiter streams = new MemoryBudget(512 * MiB, Supervisors.Strict(new FakeTimeProvider())).Streams;
         for (int greedy = 0; greedy < 8; greedy++)
         {
             while (streams.TryAcquire($"greedy {greedy}", 2 << 10) is not null)
@@ -100,7 +100,7 @@ public sealed class MemoryBudgetTests
     [Fact]
     public void LargestPermit_OfAFullNode_FollowsTheLargestValue()
     {
-        MemoryBudget budget = new(128 * MiB, TimeProvider.System);
+        MemoryBudget budget = new(128 * MiB, Supervisors.Strict());
         budget.ReportStore(budget.MaxStoreBytes);
         Assert.True(budget.Responses.MaxPermitBytes < HardLimits.MaxValueBytes);
 
@@ -113,7 +113,7 @@ public sealed class MemoryBudgetTests
     [Fact]
     public void Store_Grows_TakesBackWhatClientsBorrowedAndClosesNothing()
     {
-        MemoryBudget budget = new(512 * MiB, TimeProvider.System);
+        MemoryBudget budget = new(512 * MiB, Supervisors.Strict());
         ConnectionLimiter connections = new(NullLogger.Instance);
         budget.Resized += () => connections.Resize((int)budget.MaxConnections, "--max-memory");
         budget.ReportStore(0);

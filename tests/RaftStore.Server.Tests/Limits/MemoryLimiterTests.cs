@@ -14,7 +14,7 @@ public sealed class MemoryLimiterTests
     public MemoryLimiterTests()
     {
         MemoryPool shared = new() { CapacityBytes = 200 };
-        (_limiter, _bursting) = (new(_time, shared), new(_time, shared) { AllowsBursts = true });
+        (_limiter, _bursting) = (new(Supervisors.Strict(_time), shared), new(Supervisors.Strict(_time), shared) { AllowsBursts = true });
         _limiter.Resize(100, maxPermitBytes: 175);
         _bursting.Resize(100, maxPermitBytes: 175);
     }

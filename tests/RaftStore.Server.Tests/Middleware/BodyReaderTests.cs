@@ -12,7 +12,7 @@ public sealed class BodyReaderTests
 
     private static readonly EndpointPolicy Route = new() { BodyLimit = BodyLimits.Json(MaxBytes) };
 
-    private readonly BodyReader _bodies = new(new MemoryBudget(1 << 30, TimeProvider.System));
+    private readonly BodyReader _bodies = new(new MemoryBudget(1 << 30, Supervisors.Strict()));
 
     [Theory]
     [InlineData(true)]

@@ -19,7 +19,7 @@ public sealed class RequestMemoryTests
 
     public RequestMemoryTests()
     {
-        MemoryBudget budget = new(128 << 20, _time);
+        MemoryBudget budget = new(128 << 20, Supervisors.Strict(_time));
         (_memory = budget.Requests).Resize(4 * BodyBytes);
         _reader = new BodyReader(budget);
     }

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
+using RaftStore.Node.Supervision;
 using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Tests.Security;
@@ -87,12 +88,35 @@ public sealed class AuditDestinationTests : IDisposable
         await RunAsync("mkfifo", Path);
         await using FileStream reader = new(Path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
         FakeTimeProvider time = new() { AutoAdvanceAmount = TimeSpan.FromSeconds(10) };
-        AuditLog log = new(new AuditSettings(Path, 1 << 20, RefusesWhenFull: false), "n1", NullLogger.Instance, time);
+        AuditLog log = new(new AuditSettings(Path, 1 << 20, RefusesWhenFull: false), "n1", Supervisors.Strict(time), NullLogger.Instance);
 
         log.Write(Line(new string('k', 2 << 20)));
 
         await Eventually.HoldsAsync("the log fails", () => log.Failure == $"{Path} does not take lines as fast as they arrive");
         await log.DisposeAsync().AsTask().WaitAsync(Eventually.Deadline);
+    }
+
+    // Defect: an unexpected exception ended the writer silently, and requests went on without a record.
+    [Fact]
+    public async Task Writer_FailsOnOneLine_RefusesRequestsUntilItHasWrittenTheOthers()
+    {
+        FakeTimeProvider time = new();
+        Supervisor supervisor = Supervisors.Reporting(_ => { }, time);
+        await using AuditLog log = new(new AuditSettings(Path, 1 << 20, RefusesWhenFull: true), "n1", supervisor, NullLogger.Instance);
+
+        log.Write(Line("before"));
+        log.Write(Line("broken") with { Keys = new UnreadableKeys() });
+        log.Write(Line("after"));
+
+        await Eventually.HoldsAsync("the writer has failed", () => supervisor.ContainedCount == 1);
+        Assert.True(log.MustRefuse);
+        await Eventually.HoldsAsync("the writer works again", () =>
+        {
+            time.Advance(TimeSpan.FromMilliseconds(100));
+            return !log.MustRefuse && File.ReadAllText(Path).Contains("after");
+        });
+        Assert.Equal(["before", "after"], File.ReadLines(Path).Select(line => (string?)JsonNode.Parse(line)!["key"]));
+        Assert.Equal(1, log.Dropped);
     }
 
     // Each SIGHUP makes the node log a message. The reader is slow, so the pipe is full, and takes the audit lines in pieces.
@@ -227,5 +251,11 @@ public sealed class AuditDestinationTests : IDisposable
         "--audit-log", auditLog,
     ];
 
-    private AuditLog Open(bool refuses, long maxFileBytes = 1 << 20) => new(new AuditSettings(Path, maxFileBytes, refuses), "n1", NullLogger.Instance);
+    private AuditLog Open(bool refuses, long maxFileBytes = 1 << 20) =>
+        new(new AuditSettings(Path, maxFileBytes, refuses), "n1", Supervisors.Strict(), NullLogger.Instance);
+
+    private sealed class UnreadableKeys : List<AuditedKeys>, IReadOnlyList<AuditedKeys>
+    {
+        int IReadOnlyCollection<AuditedKeys>.Count => 1;
+    }
 }

@@ -136,7 +136,7 @@ public sealed class AuditLogTests : IDisposable
     [Fact]
     public async Task WrongPassword_DuringAFlood_IsWritten()
     {
-        await using (AuditLog log = new(new AuditSettings(Path, 1 << 20, RefusesWhenFull: false), "n1", NullLogger.Instance))
+        await using (AuditLog log = new(new AuditSettings(Path, 1 << 20, RefusesWhenFull: false), "n1", Supervisors.Strict(), NullLogger.Instance))
         {
             for (int i = 0; i <= 2000; i++)
             {
@@ -150,7 +150,7 @@ public sealed class AuditLogTests : IDisposable
     [Fact]
     public async Task File_Full_IsRenamedAndTheOldestDeleted()
     {
-        await using (AuditLog log = new(new AuditSettings(Path, 1000, RefusesWhenFull: false), "n1", NullLogger.Instance))
+        await using (AuditLog log = new(new AuditSettings(Path, 1000, RefusesWhenFull: false), "n1", Supervisors.Strict(), NullLogger.Instance))
         {
             for (int i = 0; i < 100; i++)
             {
@@ -169,7 +169,7 @@ public sealed class AuditLogTests : IDisposable
     [InlineData(true)]
     public async Task Disk_Full_DropsLinesOrRefusesRequests(bool refuses)
     {
-        AuditLog log = new(new AuditSettings("/dev/full", 1 << 20, refuses), "n1", NullLogger.Instance);
+        AuditLog log = new(new AuditSettings("/dev/full", 1 << 20, refuses), "n1", Supervisors.Strict(), NullLogger.Instance);
         log.Write(Line("key"));
 
         Eventually.True(() => refuses ? log.MustRefuse : log.Dropped == 1, "the log has noticed");

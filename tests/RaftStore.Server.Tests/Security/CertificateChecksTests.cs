@@ -71,7 +71,7 @@ public sealed class CertificateChecksTests : IDisposable
         using RaftStoreTestCertificates first = new("first", _ca), second = new("second", _ca);
         (TlsPaths used, TlsPaths renewed) = (first.IssueFiles("node", "n1.store.test") with { Authorities = null }, second.IssueFiles("node", "n1.store.test"));
         File.AppendAllText(used.Certificate, "\n" + File.ReadAllText(first.CaFile));
-        using TlsFiles files = new(used, "clients", (next, current) => CertificateChecks.ForClients(next, current, Node), _log);
+        using TlsFiles files = new(used, "clients", (next, current) => CertificateChecks.ForClients(next, current, Node), Supervisors.Strict(), _log);
         File.Copy(renewed.Certificate, used.Certificate, overwrite: true);
         File.Copy(renewed.Key, used.Key, overwrite: true);
 
@@ -138,11 +138,12 @@ public sealed class CertificateChecksTests : IDisposable
         File.WriteAllText(paths.Key, key.ExportEncryptedPkcs8PrivateKeyPem("secret", new(PbeEncryptionAlgorithm.Aes128Cbc, HashAlgorithmName.SHA256, 1)));
         Assert.Contains("remove the password", Error());
 
-        string Error() => Assert.Throws<SettingsException>(() => new TlsFiles(paths, "test", (_, _) => [], _log)).Message;
+        string Error() => Assert.Throws<SettingsException>(() => new TlsFiles(paths, "test", (_, _) => [], Supervisors.Strict(), _log)).Message;
     }
 
     private TlsFiles Open(bool isForPeers) => new(_ca.IssueFiles("node", "n1.store.test"), "test",
-        (next, current) => isForPeers ? CertificateChecks.ForPeers(next, Node) : CertificateChecks.ForClients(next, current, Node), _log);
+        (next, current) => isForPeers ? CertificateChecks.ForPeers(next, Node) : CertificateChecks.ForClients(next, current, Node),
+        Supervisors.Strict(), _log);
 
     /// <summary>.NET's own signers refuse SHA-1.</summary>
     private sealed class Sha1Signer(ECDsa key) : X509SignatureGenerator

@@ -7,8 +7,10 @@ using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
+using RaftStore.Node.Supervision;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Status;
@@ -216,7 +218,7 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public void Certificate_ReplacedByAnExpiredOne_Stays()
     {
-        using TlsFiles files = new(_ca.IssueFiles("server", "localhost"), "clients", (_, _) => [], NullLogger.Instance);
+        using TlsFiles files = new(_ca.IssueFiles("server", "localhost"), "clients", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
         TlsCredentials valid = files.Current;
 
         _ca.IssueFiles("server", "localhost", isExpired: true);
@@ -231,7 +233,7 @@ public sealed class ClientTlsTests : IDisposable
     public void Renewal_LeavesNoUsableKey_IsAProblemUntilTheKeyIsBack(string? content)
     {
         TlsPaths paths = _ca.IssueFiles("server", "localhost");
-        using TlsFiles files = new(paths, "clients", (_, _) => [], NullLogger.Instance);
+        using TlsFiles files = new(paths, "clients", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
         File.Move(paths.Key, paths.Key + ".old");
         if (content is not null)
         {
@@ -250,8 +252,8 @@ public sealed class ClientTlsTests : IDisposable
     public void Certificate_LikelyToBeRefused_IsAProblem()
     {
         TlsPaths paths = _ca.IssueFiles("server", "localhost");
-        using TlsFiles faulty = new(paths, "clients", (_, _) => ["names another host"], NullLogger.Instance);
-        using TlsFiles good = new(paths, "clients", (_, _) => [], NullLogger.Instance);
+        using TlsFiles faulty = new(paths, "clients", (_, _) => ["names another host"], Supervisors.Strict(), NullLogger.Instance);
+        using TlsFiles good = new(paths, "clients", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
 
         Assert.Equal("The certificate for clients names another host", faulty.DescribeProblem(DateTime.UtcNow));
         Assert.Contains("is not valid until", good.DescribeProblem(DateTime.UtcNow.AddYears(-2)));
@@ -300,6 +302,27 @@ public sealed class ClientTlsTests : IDisposable
         TlsCredentials read = TlsCredentials.Read(File.ReadAllText(paths.Certificate), File.ReadAllText(paths.Key), caBundle);
 
         Assert.InRange(read.CaNotAfter!.Value, DateTime.UtcNow.AddDays(days - 1), DateTime.UtcNow.AddDays(days + 1));
+    }
+
+    [Fact]
+    public void Reload_FailsUnexpectedly_KeepsTheOldCertificateAndTriesTheSameFilesAgain()
+    {
+        FakeTimeProvider time = new();
+        bool fails = false;
+        Supervisor supervisor = Supervisors.Reporting(_ => { }, time);
+        using TlsFiles files = new(_ca.IssueFiles("server", "localhost"), "clients", FindFaults, supervisor, NullLogger.Instance);
+        TlsCredentials old = files.Current;
+        _ca.IssueFiles("server", "localhost");
+
+        fails = true;
+        time.Advance(TimeSpan.FromSeconds(2));
+        Assert.Same(old, files.Current);
+
+        fails = false;
+        time.Advance(TimeSpan.FromSeconds(2));
+        Assert.NotSame(old, files.Current);
+
+        IEnumerable<string> FindFaults(TlsCredentials next, TlsCredentials? current) => fails ? throw new InvalidCastException() : [];
     }
 
     private TestServer Start(TlsPaths paths, params (string Name, string Value)[] settings) =>

@@ -215,7 +215,7 @@ public sealed class PeerTlsTests : IDisposable
         }
     }
 
-    private static TlsFiles Load(TlsPaths paths) => new(paths, "nodes", (_, _) => [], NullLogger.Instance);
+    private static TlsFiles Load(TlsPaths paths) => new(paths, "nodes", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
 
     private TlsFiles Of(string host) => Load(_ca.IssueFiles(host, host));
 }

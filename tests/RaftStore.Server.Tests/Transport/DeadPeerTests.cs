@@ -77,7 +77,7 @@ public sealed class DeadPeerTests : IDisposable
     private PeerNodeHarness Start(uint id, bool hasTls)
     {
         PeerNodeHarness node = PeerNodeHarness.Listen(_members, id, addressOf: member => $"127.0.0.1:{PortOf(member)}",
-            certificates: hasTls ? new TlsFiles(_ca.IssueFiles($"n{id}", $"n{id}"), "nodes", (_, _) => [], NullLogger.Instance) : null);
+            certificates: hasTls ? new TlsFiles(_ca.IssueFiles($"n{id}", $"n{id}"), "nodes", (_, _) => [], Supervisors.Strict(), NullLogger.Instance) : null);
         lock (_nodes)
         {
             _nodes.Add(node);

@@ -33,14 +33,14 @@ internal sealed class PeerNodeHarness : IDisposable
         PeerIdentity self = new(Cluster, id, me.Name, $"http://{me.Name}", me.PeerAddress) { Incarnation = Incarnation };
         NodeIdentity identity = new(Cluster, id, me.Name, BootstrapPhase.Formed, members);
         BootstrapClient formation = new(self, members, identity, _ => Assert.Fail("a formed node wrote its identity"), member => [member.PeerAddress],
-            BootstrapEnvironment.OfSystem(new PeerNetwork(limits, sockets, NullLogger.Instance), TimeProvider.System, joinTokenFile: null, e => throw e));
+            BootstrapEnvironment.OfSystem(new PeerNetwork(limits, sockets, NullLogger.Instance), Supervisors.Strict(), joinTokenFile: null));
         _reception = new PeerAcceptor(self,
             (_, _) => new() { Name = me.Name, Stage = NodeStage.Formed, Incarnation = Incarnation, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
             limits, sockets, NullLogger.Instance);
         _reception.Open(formation);
         _listener = listen(_reception, sockets);
         Port = _listener.Port;
-        Transport = new PeerTransport(self, () => Applied, member => [addressOf(member)], limits, sockets, Log);
+        Transport = new PeerTransport(self, () => Applied, member => [addressOf(member)], limits, sockets, Supervisors.Strict(), Log);
         _listener.Start();
     }
 
@@ -76,8 +76,8 @@ internal sealed class PeerNodeHarness : IDisposable
     public static PeerNodeHarness Listen(Configuration members, uint id, PeerLimits? limits = null, int port = 0, Func<Member, string>? addressOf = null,
         TlsFiles? certificates = null, string[]? trusted = null, PeerLimits? listenerLimits = null) =>
         new(members, new NodeId(id), limits ?? Limits, addressOf ?? (member => member.PeerAddress),
-            (reception, sockets) => new PeerListener($"127.0.0.1:{port}", reception, listenerLimits ?? Limits, sockets, NullLogger.Instance,
-                failure => throw failure),
+            (reception, sockets) =>
+                new PeerListener($"127.0.0.1:{port}", reception, listenerLimits ?? Limits, sockets, Supervisors.Strict(), NullLogger.Instance),
             certificates, trusted ?? []);
 
     /// <summary>Members whose addresses are known only once they listen.</summary>

@@ -84,7 +84,7 @@ public sealed class PeerSocketTests
     public async Task TrySend_TlsStreamIsClosed_ReportsABrokenConnection()
     {
         using RaftStoreTestCertificates ca = new("ca");
-        using TlsFiles files = new(ca.IssueFiles("node", "n1"), "peers", (_, _) => [], NullLogger.Instance);
+        using TlsFiles files = new(ca.IssueFiles("node", "n1"), "peers", (_, _) => [], Supervisors.Strict(), NullLogger.Instance);
         (PeerSocket sender, Socket receiver) = Pair();
         using PeerSocket accepted = new(receiver, new PeerCounterCollector());
         Task accepting = Task.Run(() => accepted.Encrypt(files, isServer: true, timeoutMs: 120_000));

@@ -233,7 +233,7 @@ public sealed class PeerTransportTests
         using PeerNodeHarness two = PeerNodeHarness.Listen(members, id: 2);
         PeerIdentity self = new(PeerNodeHarness.Cluster, One, "n1", "", "127.0.0.1:7501");
         using PeerTransport transport = new(self, () => members, _ => ["127.0.0.1:1", $"127.0.0.1:{two.Port}"], PeerNodeHarness.Limits,
-            new PeerSockets(new PeerCounterCollector()),
+            new PeerSockets(new PeerCounterCollector()), Supervisors.Strict(),
             Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance);
         two.Dial();
         int connected = 0;

@@ -16,7 +16,7 @@ public sealed class ProgressNotifierTests
 
     public ProgressNotifierTests()
     {
-        _notifier = new(_time, intervalMs: 600_000, () => _revisions);
+        _notifier = new(Supervisors.Strict(_time), intervalMs: 600_000, () => _revisions);
         _watches = [.. Enumerable.Range(0, Fleet).Select(i => _notifier.Subscribe(new Listener(_woken, i)))];
     }
 

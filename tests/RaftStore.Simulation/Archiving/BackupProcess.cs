@@ -14,7 +14,7 @@ internal sealed class BackupProcess : ILoggerFactory, ILogger
     {
         _world = world;
         Id = host.Id;
-        Thread = new SimulatedThread((MachineClock)host.Time);
+        Thread = new SimulatedThread(host.MachineClock);
         Scheduler = new BackupScheduler(host, settings, this, Thread, new BucketClient(world, world.Bucket!, $"{Id}", Thread));
     }
 

@@ -25,9 +25,9 @@ internal sealed class SimulatedThread(VirtualTimeProvider clock) : BlockingThrea
     /// <summary>True from the start until the real thread has exited.</summary>
     public bool IsAlive => _thread?.IsAlive == true;
 
-    public override void Start(string name, Action run)
+    public override void Start(Supervisor supervisor, Action run)
     {
-        _thread = new Thread(() => Run(run)) { Name = name, IsBackground = true };
+        _thread = new Thread(() => Run(run)) { IsBackground = true };
         _thread.UnsafeStart();
         ResumeAfter(delayUs: 1);
     }

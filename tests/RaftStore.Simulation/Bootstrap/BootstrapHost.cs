@@ -242,8 +242,8 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
         {
             Incarnation = _random.NextBits(),
         };
-        BootstrapEnvironment environment =
-            new(new SimulatedBootstrapNetwork(world, discovery, this, _random), peers, _scheduler!.Time, _random.NextBits, OnFailed);
+        Supervisor supervisor = new(_scheduler!.Time, OnFailed, (_, failure) => OnFailed(failure));
+        BootstrapEnvironment environment = new(new SimulatedBootstrapNetwork(world, discovery, this, _random), peers, supervisor, _random.NextBits);
         return new Bootstrapper(settings, directory, directory.Identity, InitialCluster.Create([(Name, Machine.Address)]), environment, this, Run);
     }
 

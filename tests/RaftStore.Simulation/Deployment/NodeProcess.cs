@@ -80,7 +80,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
             OlderCopyGuard.Check(_directory, _settings);
             PeerNetwork peers = new(Limits, new PeerSockets(new PeerCounterCollector()), this) { Incarnation = Incarnation };
             Configuration initialMembers = InitialCluster.Create(_settings.InitialMembers.Select(member => (member.Name, member.PeerAddress)));
-            BootstrapEnvironment environment = new(_network, peers, Time, _random.NextBits, Fail);
+            BootstrapEnvironment environment = new(_network, peers, Supervisor, _random.NextBits);
             _bootstrapper = new Bootstrapper(_settings, _directory, _directory.Identity, initialMembers, environment, this, formed => Run(formed, environment));
             if (_directory.Identity is { State: BootstrapPhase.Formed } identity)
             {
@@ -154,6 +154,8 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
             _cluster.World.Events.After(0, () => ExceptionDispatchInfo.Throw(exception));
         }
     }
+
+    protected override void LogFailure(Job job, Exception failure) => Fail(failure);
 
     /// <summary>Ends the process.</summary>
     public void Dispose()

@@ -1,3 +1,4 @@
+using System.Runtime.ExceptionServices;
 using RaftStore.Node.Fairness;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
@@ -23,7 +24,8 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
         _machine = machine;
         int minSeats = world.Profile.MinSeats;
         AdaptiveLimit limit = new(minSeats, 4 * minSeats, TimeSpan.FromMilliseconds(5), () => machine.Replica!.Counters.ApplyTimeUs);
-        _level = new PriorityLevel("requests", limit, this) { MaxWaiting = MaxWaiting, Resume = Resume };
+        Supervisor supervisor = new(this, Fail, (_, failure) => Fail(failure));
+        _level = new PriorityLevel("requests", limit, supervisor) { MaxWaiting = MaxWaiting, Resume = Resume };
     }
 
     public override long GetTimestamp() => _machine.NowMs * 1000;
@@ -59,6 +61,9 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
         permit.Release(hasSucceeded);
         CheckLoad();
     }
+
+    // The supervisor catches every exception, so this one has to leave through an event.
+    private void Fail(Exception failure) => _world.Events.After(0, () => ExceptionDispatchInfo.Throw(failure));
 
     private void Resume(QueuedRequest request)
     {

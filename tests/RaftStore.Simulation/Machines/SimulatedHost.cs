@@ -39,6 +39,7 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         : base(settings, clock)
     {
         Machine = machine;
+        MachineClock = clock;
         Settings = settings;
         Ended = _ended.Token;
         _world = world;
@@ -65,9 +66,12 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         Leases = new LeaseService(this, Store, Permissions);
         Locks = new LockService(this, Store, Leases, Permissions, settings);
         Accounts = new AuthService(this, Store, Permissions, Passwords, Authenticator, settings);
+        Supervisor.Failpoint = new JobFailures(world, machine).Draw;
     }
 
     public SimulatedMachine Machine { get; }
+
+    public MachineClock MachineClock { get; }
 
     public ServerSettings Settings { get; }
 
@@ -132,7 +136,7 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         _started = new StartedNode(identity, replica, Clock.NowMs);
         if (_world.Issuers is not null)
         {
-            Start(() => IssuerKeys.RunAsync(CancellationToken.None));
+            Start(() => Supervisor.RunAsync(Job.IssuerRefresh, () => IssuerKeys.RunAsync(CancellationToken.None)));
         }
     }
 
@@ -171,6 +175,15 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         Jwts.Dispose();
         Limits.Dispose();
         Fairness.Dispose();
+    }
+
+    // The end of a process unwinds its backup thread with an exception.
+    protected override void LogFailure(Job job, Exception failure)
+    {
+        if (failure is not InjectedFailureException && !Ended.IsCancellationRequested)
+        {
+            _world.Events.After(0, () => throw new SimulationFailureException($"the job '{job.Name}' fails on {Id}: {failure.Message}", failure));
+        }
     }
 
     // The machines have little memory, and unequal amounts.

@@ -131,7 +131,7 @@ internal sealed class EtcdMethodMapper(
 
         // The library throws this when a handler responds to a call that the client has cancelled.
         InvalidOperationException when context.CancellationToken.IsCancellationRequested => new OperationCanceledException(),
-        _ => EtcdErrors.OfExpected(exception) ?? EtcdErrors.Of(internalErrors.Report(context.Method, exception)),
+        _ => EtcdErrors.OfExpected(exception) ?? EtcdErrors.Of(internalErrors.Report(exception)),
     };
 
     /// <summary>Counts each request on a stream as a use of its token. So a client that only renews a lease stays logged in, as with etcd.</summary>

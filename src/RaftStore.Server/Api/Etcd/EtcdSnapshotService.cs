@@ -48,9 +48,9 @@ internal sealed partial class EtcdSnapshotService(
             {
                 ReadOnlyMemory<byte> blob = piece.Slice(sent, Math.Min(BlobBytes, piece.Length - sent));
                 permissions.Demand(call.Service);
-                cutOff.CancelAfter(BackupService.StallTimeout);
+                using Deadline stalled = new(BackupService.StallTimeout, node.Host.Time, cutOff.Token);
                 SnapshotResponse response = new() { Header = node.HeaderAt(captured.View.Revision), Blob = blob, Version = maintenance.ClusterVersion };
-                await responses.WriteAsync(response, cutOff.Token);
+                await responses.WriteAsync(response, stalled.Token);
             }
         }
     }

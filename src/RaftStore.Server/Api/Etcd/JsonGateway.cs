@@ -6,7 +6,7 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's gRPC gateway: the same methods as JSON over HTTP/1.1. Bodies may have any media type.</summary>
-internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterceptor interceptor, MessageMemoryLimiter memory)
+internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterceptor interceptor, MessageMemoryLimiter memory, TimeProvider time)
 {
     private static readonly EndpointPolicy PublicLimit = new() { BodyLimit = MessageMemoryLimiter.CheckPublicAsync };
 
@@ -80,10 +80,9 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     }
 
     /// <summary>Runs a call that is cancelled when the client disconnects, or after the time in the header <c>Grpc-Timeout</c>.</summary>
-    private static async Task RunWithTimeoutAsync(HttpContext context, Func<CancellationToken, Task> call)
+    private async Task RunWithTimeoutAsync(HttpContext context, Func<CancellationToken, Task> call)
     {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
-        end.CancelAfter(EtcdCall.TimeoutMsOf(context.Request));
+        using Deadline end = new(TimeSpan.FromMilliseconds(EtcdCall.TimeoutMsOf(context.Request)), time, context.RequestAborted);
         try
         {
             await call(end.Token);

@@ -7,7 +7,8 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Serves a gRPC call with one request and one response, as gRPC's document PROTOCOL-HTTP2 describes it (ADR 58). Thread-safe.</summary>
-internal sealed class UnaryGrpcHandler(EtcdInterceptor interceptor, MessageMemoryLimiter memory, BoundedGzip gzip, InternalErrorReporter internalErrors)
+internal sealed class UnaryGrpcHandler(
+    EtcdInterceptor interceptor, MessageMemoryLimiter memory, BoundedGzip gzip, InternalErrorReporter internalErrors, TimeProvider time)
 {
     private const int PrefixBytes = ChunkedGrpcResponse.PrefixBytes;
 
@@ -32,7 +33,7 @@ internal sealed class UnaryGrpcHandler(EtcdInterceptor interceptor, MessageMemor
 
         EtcdInterceptor.NoteGrpcCall(context, request);
         CancellationToken aborted = context.RequestAborted;
-        CancellationTokenSource? deadline = null;
+        Deadline? deadline = null;
         try
         {
             deadline = StartDeadline(context);
@@ -66,7 +67,7 @@ internal sealed class UnaryGrpcHandler(EtcdInterceptor interceptor, MessageMemor
         catch (Exception failure)
         {
             bool isLate = deadline is { IsCancellationRequested: true } && !aborted.IsCancellationRequested;
-            EtcdErrorFormat.WriteGrpc(context, ErrorOf(failure, request, isLate));
+            EtcdErrorFormat.WriteGrpc(context, ErrorOf(failure, isLate));
         }
         finally
         {
@@ -83,7 +84,7 @@ internal sealed class UnaryGrpcHandler(EtcdInterceptor interceptor, MessageMemor
 
     /// <summary>Makes the call's timeout end every wait that its client's departure would end.</summary>
     /// <returns>Null if the call has no timeout.</returns>
-    private static CancellationTokenSource? StartDeadline(HttpContext context)
+    private Deadline? StartDeadline(HttpContext context)
     {
         int timeoutMs = EtcdCall.TimeoutMsOf(context.Request);
         if (timeoutMs == Timeout.Infinite)
@@ -91,8 +92,7 @@ internal sealed class UnaryGrpcHandler(EtcdInterceptor interceptor, MessageMemor
             return null;
         }
 
-        CancellationTokenSource deadline = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
-        deadline.CancelAfter(timeoutMs);
+        Deadline deadline = new(TimeSpan.FromMilliseconds(timeoutMs), time, context.RequestAborted);
         context.RequestAborted = deadline.Token;
         return deadline;
     }
@@ -182,10 +182,10 @@ internal sealed class UnaryGrpcHandler(EtcdInterceptor interceptor, MessageMemor
     }
 
     /// <summary>Converts an exception, and logs it if it is unexpected.</summary>
-    private RpcException ErrorOf(Exception failure, ApiRequest request, bool isLate) => failure switch
+    private RpcException ErrorOf(Exception failure, bool isLate) => failure switch
     {
         OperationCanceledException when isLate => EtcdErrors.DeadlineExceeded(),
         OperationCanceledException or IOException => new RpcException(Status.DefaultCancelled),
-        _ => EtcdErrors.OfExpected(failure) ?? EtcdErrors.Of(internalErrors.Report(request.Target.Path.ToString(), failure)),
+        _ => EtcdErrors.OfExpected(failure) ?? EtcdErrors.Of(internalErrors.Report(failure)),
     };
 }

@@ -21,12 +21,13 @@ internal sealed class LevelHarness : VirtualTimeProvider, IDisposable
     public void Dispose() => Level.Dispose();
 
     /// <summary>Creates the level of another node.</summary>
-    public PriorityLevel AddLevel(AdaptiveLimit limit, int maxWaiting = 100_000, long maxWaitingBytes = long.MaxValue) => new("test", limit, this)
-    {
-        MaxWaiting = maxWaiting,
-        MaxWaitingBytes = maxWaitingBytes,
-        Resume = request => After(0, request.Execute),
-    };
+    public PriorityLevel AddLevel(AdaptiveLimit limit, int maxWaiting = 100_000, long maxWaitingBytes = long.MaxValue) =>
+        new("test", limit, Supervisors.Strict(this))
+        {
+            MaxWaiting = maxWaiting,
+            MaxWaitingBytes = maxWaitingBytes,
+            Resume = request => After(0, request.Execute),
+        };
 
     public override void After(long delayUs, Action action) => _events.Enqueue(action, (NowUs + delayUs, _sequence++));
 

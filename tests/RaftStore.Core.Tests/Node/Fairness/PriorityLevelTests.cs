@@ -211,7 +211,8 @@ public sealed class PriorityLevelTests
     public void Turns_WithABacklog_ArePacedOnlyWhileWritesAreSlow(long writeUs, bool isPaced)
     {
         using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
-        using PriorityLevel writes = new("writes", new AdaptiveLimit(256, 256, TimeSpan.FromMilliseconds(20), () => 0), harness) { Background = harness.Level };
+        AdaptiveLimit limit = new(256, 256, TimeSpan.FromMilliseconds(20), () => 0);
+        using PriorityLevel writes = new("writes", limit, Supervisors.Strict(harness)) { Background = harness.Level };
         int turns = 0;
         Write(durationUs: 1000);
         Write(writeUs);

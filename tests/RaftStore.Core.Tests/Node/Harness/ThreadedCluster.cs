@@ -82,7 +82,7 @@ internal sealed class ThreadedCluster : IDisposable
             };
             Replica = new Replica(options, recovered.Start, this);
             _receiver = Replica;
-            Runtime = new NodeRuntime(Replica, recovered.Start.Log, failure =>
+            Runtime = new NodeRuntime(Replica, recovered.Start.Log, Supervisors.Reporting(failure =>
             {
                 lock (Failures)
                 {
@@ -90,7 +90,7 @@ internal sealed class ThreadedCluster : IDisposable
                 }
 
                 HasFailed.Set();
-            }, tuning: tuning);
+            }), tuning: tuning);
             Runtime.Start();
         }
 

@@ -93,7 +93,7 @@ public sealed class HookTests
     {
         RecordingTuning tuning = new();
         TestCluster cluster = NodeSnapshotTests.FarBehind(out TestNode behind);
-        using NodeRuntime notStarted = new(behind.Replica, behind.Log, _ => { }, tuning: tuning);
+        using NodeRuntime notStarted = new(behind.Replica, behind.Log, Supervisors.Strict(), tuning: tuning);
 
         cluster.Heal();
         cluster.RunUntil(() => behind.Replica.Counters.SnapshotsInstalled == 1, "the snapshot is installed");

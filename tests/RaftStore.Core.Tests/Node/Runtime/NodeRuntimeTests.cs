@@ -174,7 +174,7 @@ public sealed class NodeRuntimeTests
     {
         using ThreadedCluster cluster = Started(1);
         ThreadedCluster.Machine machine = cluster.Machines[0];
-        NodeRuntime other = new(machine.Replica, new LogWriter(OpenLog(), () => 0), _ => { });
+        NodeRuntime other = new(machine.Replica, new LogWriter(OpenLog(), () => 0), Supervisors.Strict());
 
         other.Dispose();
     }
