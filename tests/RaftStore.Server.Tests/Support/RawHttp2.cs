@@ -1,15 +1,10 @@
-using System.Buffers.Binary;
 using System.Net.Sockets;
-using System.Text;
 
 namespace RaftStore.Server.Tests.Support;
 
 /// <summary>An HTTP/2 client that gives its streams no flow-control window until it is told to. So it gets headers and resets, but no bodies.</summary>
 internal sealed class RawHttp2 : IDisposable
 {
-    private const byte EndStream = 1;
-    private const byte EndHeaders = 4;
-
     private readonly TcpClient _socket;
     private readonly NetworkStream _wire;
     private readonly HashSet<int> _open = [];
@@ -20,16 +15,7 @@ internal sealed class RawHttp2 : IDisposable
     {
         _socket = new TcpClient(address.Host, address.Port) { NoDelay = true };
         _wire = _socket.GetStream();
-        _wire.Write([.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. InitialWindow(0)]);
-    }
-
-    private enum FrameType : byte
-    {
-        Data = 0,
-        Headers = 1,
-        Reset = 3,
-        Settings = 4,
-        WindowUpdate = 8,
+        _wire.Write([.. Http2Frame.Preface, .. Http2Frame.InitialWindow(0)]);
     }
 
     /// <summary>The streams that the server has not ended, and so still holds.</summary>
@@ -51,34 +37,29 @@ internal sealed class RawHttp2 : IDisposable
         _lastStream += 2;
         _open.Add(_lastStream);
         _unanswered.Add(_lastStream);
-        byte[] headers =
-        [
-            .. Header(":method", request.Method.Method), .. Header(":scheme", "http"),
-            .. Header(":path", request.RequestUri!.PathAndQuery), .. Header(":authority", "localhost"),
-        ];
+        (string, string)[] headers =
+            [(":method", request.Method.Method), (":scheme", "http"), (":path", request.RequestUri!.PathAndQuery), (":authority", "localhost")];
         if (request.Content is not { } content)
         {
-            await WriteAsync(Frame(FrameType.Headers, EndHeaders | EndStream, _lastStream, headers));
+            await WriteAsync(Http2Frame.Headers(_lastStream, headers, ends: true));
             return;
         }
 
         byte[] body = await content.ReadAsByteArrayAsync();
-        headers = [.. headers, .. Header("content-type", content.Headers.ContentType!.MediaType!)];
-        byte flags = ends ? EndStream : default;
-        await WriteAsync([.. Frame(FrameType.Headers, EndHeaders, _lastStream, headers), .. Frame(FrameType.Data, flags, _lastStream, body)]);
+        headers = [.. headers, ("content-type", content.Headers.ContentType!.MediaType!)];
+        await WriteAsync([.. Http2Frame.Headers(_lastStream, headers, ends: false), .. Http2Frame.Data(_lastStream, body, ends)]);
     }
 
     /// <summary>Ends the unfinished body of the last request.</summary>
-    public Task EndBodyAsync() => WriteAsync(Frame(FrameType.Data, EndStream, _lastStream, []));
+    public Task EndBodyAsync() => WriteAsync(Http2Frame.Data(_lastStream, [], ends: true));
 
     /// <summary>Lets the server send all bodies.</summary>
-    public Task OpenWindowsAsync() => WriteAsync([.. InitialWindow(1 << 30), .. Frame(FrameType.WindowUpdate, 0, 0, Number(1 << 30))]);
+    public Task OpenWindowsAsync() => WriteAsync([.. Http2Frame.InitialWindow(1 << 30), .. Http2Frame.WindowUpdate(0, 1 << 30)]);
 
     /// <summary>Resets all open streams.</summary>
     public Task CancelAllAsync()
     {
-        const int Cancel = 8;
-        byte[] resets = [.. _open.SelectMany(stream => Frame(FrameType.Reset, 0, stream, Number(Cancel)))];
+        byte[] resets = [.. _open.SelectMany(Http2Frame.Cancel)];
         _open.Clear();
         _unanswered.Clear();
         return WriteAsync(resets);
@@ -109,17 +90,6 @@ internal sealed class RawHttp2 : IDisposable
         _socket.Dispose();
     }
 
-    private static byte[] Number(int value) => BitConverter.GetBytes(BinaryPrimitives.ReverseEndianness(value));
-
-    private static byte[] InitialWindow(int bytes) => Frame(FrameType.Settings, 0, 0, [0, 4, .. Number(bytes)]);
-
-    private static byte[] Frame(FrameType type, byte flags, int stream, byte[] payload) =>
-        [.. Number(payload.Length)[1..], (byte)type, flags, .. Number(stream), .. payload];
-
-    /// <summary>A literal field of HPACK. Both strings must be shorter than 127 characters.</summary>
-    private static byte[] Header(string name, string value) =>
-        [0, (byte)name.Length, .. Encoding.ASCII.GetBytes(name), (byte)value.Length, .. Encoding.ASCII.GetBytes(value)];
-
     private async Task WriteAsync(byte[] frames)
     {
         try
@@ -134,22 +104,17 @@ internal sealed class RawHttp2 : IDisposable
 
     private async Task ReadFrameAsync()
     {
-        byte[] header = new byte[9];
-        await _wire.ReadExactlyAsync(header);
-        int length = BinaryPrimitives.ReadInt32BigEndian(header) >> 8;
-        await _wire.ReadExactlyAsync(new byte[length]);
-        FrameType type = (FrameType)header[3];
-        if (type is not (FrameType.Data or FrameType.Headers or FrameType.Reset))
+        Http2Frame frame = await Http2Frame.ReadAsync(_wire);
+        if (frame.Type is not (Http2FrameType.Data or Http2FrameType.Headers or Http2FrameType.Reset))
         {
             return;
         }
 
-        int stream = BinaryPrimitives.ReadInt32BigEndian(header.AsSpan(5));
-        _unanswered.Remove(stream);
-        BodyBytes += type == FrameType.Data ? length : 0;
-        if (type == FrameType.Reset || (header[4] & EndStream) != 0)
+        _unanswered.Remove(frame.Stream);
+        BodyBytes += frame.Type == Http2FrameType.Data ? frame.Payload.Length : 0;
+        if (frame.EndsStream)
         {
-            _open.Remove(stream);
+            _open.Remove(frame.Stream);
         }
     }
 }
