@@ -20,6 +20,9 @@
 #                 identity, and targets that hang, die or fill up
 #   Cells         kvctl mirror under faults and with a million keys, and the
 #                 procedures of docs/cells.md
+#   Conversations clients stall and leave around the timeouts of three nodes
+#                 with TLS, for CONVERSATION_SECONDS=N (1800) from SEED=N; needs
+#                 the native build and half an hour, so it runs only if named
 #   Costs         searches for requests that take more than their meter says, for
 #                 SEARCH_SECONDS=N (300) from SEED=N; SCENARIO=TEXT repeats one;
 #                 needs the native build, so it runs only if named
@@ -93,6 +96,7 @@ Pods          default  root    need_etcd need_pod_tools test_suite
 Site          default  anyone  build_site
 Upgrade       default  anyone  need_next_version test_suite
 Vault         default  anyone  need_vault test_suite
+Conversations named    anyone  need_native test_suite
 Costs         named    anyone  need_native test_suite
 Fleet         named    anyone  need_native test_suite
 Hostile       named    root    need_native test_suite
