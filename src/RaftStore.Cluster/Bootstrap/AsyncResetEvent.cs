@@ -1,7 +1,7 @@
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Wakes one sleeping loop early. The loop calls <see cref="Reset"/> before it reads the state that it depends on, so it misses no change.</summary>
-internal sealed class AsyncResetEvent(TimeProvider time)
+internal sealed class AsyncResetEvent(Supervisor supervisor)
 {
     private volatile TaskCompletionSource _woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -14,7 +14,9 @@ internal sealed class AsyncResetEvent(TimeProvider time)
     /// <summary>Waits until the event is set, or until the timeout.</summary>
     public async Task WaitAsync(long timeoutMs)
     {
-        Task waiting = _woken.Task.WaitAsync(TimeSpan.FromMilliseconds(timeoutMs), time);
-        await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        TaskCompletionSource woken = _woken;
+        TimeSpan timeout = TimeSpan.FromMilliseconds(timeoutMs);
+        await using ITimer timer = supervisor.StartTimer(Job.Callback, () => woken.TrySetResult(), timeout, Timeout.InfiniteTimeSpan);
+        await woken.Task;
     }
 }

@@ -84,7 +84,7 @@ internal sealed class BootstrapClient(PeerIdentity self, Configuration initialMe
             Drive();
             foreach (Member other in _protocol.Others)
             {
-                AsyncResetEvent changed = new(environment.Time);
+                AsyncResetEvent changed = new(environment.Supervisor);
                 _changes.Add(changed);
                 environment.Start(Job.Discovery, () => DialAsync(other, changed));
             }

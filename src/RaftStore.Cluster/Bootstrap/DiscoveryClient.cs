@@ -21,7 +21,7 @@ internal sealed class DiscoveryClient(DiscoveryTarget target, PeerIdentity self,
     private const int ResponseTimeoutMs = 2000;
 
     private readonly Lock _gate = new();
-    private readonly AsyncResetEvent _changed = new(environment.Time);
+    private readonly AsyncResetEvent _changed = new(environment.Supervisor);
     private volatile string _detail = "looking for other nodes through DNS";
 
     // Guarded by _gate.

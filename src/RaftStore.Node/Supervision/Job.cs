@@ -48,7 +48,7 @@ public sealed record Job(string Name, JobKind Kind)
     /// <summary>Waits until a stream's caller loses access. It fails closed: a failure counts as that loss.</summary>
     public static readonly Job AccessCheck = new("access check", JobKind.Client);
 
-    /// <summary>A callback of a library, or of a token that has timed out.</summary>
+    /// <summary>The end of a delay, the callbacks of a cancelled token, or a callback of a library.</summary>
     public static readonly Job Callback = new("callback", JobKind.Client);
 
     /// <summary>Dispatches new changes to the watches.</summary>

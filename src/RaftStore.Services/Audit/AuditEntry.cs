@@ -215,7 +215,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         _isWritten = true;
         bool mayHaveWritten = WriteOutcome is not null && WriteOutcome != ProblemType.Forbidden.Name;
         AuditedKeys[] keys = outcome is Ok or Continued || mayHaveWritten ? [.. _keys] : [.. _keys.Select(Cut)];
-        AuditLine line = new(DateTimeOffset.UtcNow, who, from, Cut(action), _about, keys, outcome, Revision, IsOfToken, Succeeded)
+        AuditLine line = new(log.Now, who, from, Cut(action), _about, keys, outcome, Revision, IsOfToken, Succeeded)
         {
             Jwt = Jwt is (string issuer, var subject) ? (Cut(issuer), Cut(subject ?? "")) : null,
             Since = Since,

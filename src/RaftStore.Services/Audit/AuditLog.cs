@@ -81,6 +81,9 @@ internal sealed class AuditLog : IAsyncDisposable
         _writing = supervisor.RunAsync(Job.AuditLog, () => Offload.RunAsync(WriteAllAsync), NoteError);
     }
 
+    /// <summary>The time of day for a new line.</summary>
+    public DateTimeOffset Now => _time.GetUtcNow();
+
     /// <summary>How many lines were lost because they could not be written.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
 

@@ -34,6 +34,7 @@ internal sealed record Plan
         0, // None: the client races with the handler itself.
         100, // ClientLimits.PeriodMs, WatchHub.RetryMs
         250, // LockService.RetryMs, WatchHub.MaxGatherMs
+        300, // The stall timeout of MemoryBudget.Requests
         500, // WatchHub.CheckMs, LeaseService.QueryTimeoutMs
         1000, // RequestMemory.MaxWait
         1000, // ClientTls.IdleMs, ConnectionLimiter.MinIdleMs, Http2FrameCountingReader.PauseMs
