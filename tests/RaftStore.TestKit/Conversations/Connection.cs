@@ -49,7 +49,7 @@ internal sealed class Connection(Plan plan, int stallMs, CancellationToken leave
     public async Task OpenAsync(int port, X509ChainPolicy? trust)
     {
         // A client that is stuck in a write never gets to its ending, so it leaves a little after that was due.
-        _closed.CancelAfter(plan.TimeoutMs + plan.LingerMs + 3000);
+        _closed.CancelAfter(plan.StallMs + plan.LingerMs + 3000);
         await _socket.ConnectAsync(IPAddress.Loopback, port, Closed);
         Stream = new TransportStream(this);
         if (trust is not null)

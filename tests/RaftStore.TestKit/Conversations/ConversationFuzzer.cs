@@ -38,9 +38,9 @@ public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves,
             {
                 await _target.WriteDataAsync();
 
-                // A node that is short of memory refuses most requests early. In a quiet round they get further.
-                bool isQuiet = round % 4 == 0;
-                await RunRoundAsync(random, isQuiet ? waves / 4 : waves, duration / rounds);
+                // A node that is short of memory ends most requests early. With small bodies, they last until its other timers fire.
+                int maxPayloadBytes = round % 2 == 0 ? 8000 : int.MaxValue;
+                await RunRoundAsync(random, maxPayloadBytes, duration / rounds);
                 await _oracle.CheckAsync(_target.ReadMetricsAsync);
                 print($"Seed {seed}, round {round} of {rounds}, {clock.Elapsed.TotalSeconds:F0} s: {_oracle.Summary}");
             }
@@ -51,14 +51,14 @@ public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves,
         }
     }
 
-    private async Task RunRoundAsync(Random random, int waveCount, TimeSpan duration)
+    private async Task RunRoundAsync(Random random, int maxPayloadBytes, TimeSpan duration)
     {
         using CancellationTokenSource leave = new();
         Stopwatch clock = Stopwatch.StartNew();
 
         // One node gets most of the waves, so that its memory runs short.
         TestNode favorite = random.Pick(cluster.Nodes);
-        Task[] clients = [.. Enumerable.Range(0, waveCount).Select(_ => RunWavesAsync(random.Fork(), favorite, leave.Token))];
+        Task[] clients = [.. Enumerable.Range(0, waves).Select(_ => RunWavesAsync(random.Fork(), favorite, maxPayloadBytes, leave.Token))];
         try
         {
             await Eventually.HoldsAsync(
@@ -73,13 +73,14 @@ public sealed class ConversationFuzzer(TestCluster cluster, int seed, int waves,
         }
     }
 
-    private async Task RunWavesAsync(Random random, TestNode favorite, CancellationToken leave)
+    private async Task RunWavesAsync(Random random, TestNode favorite, int maxPayloadBytes, CancellationToken leave)
     {
         while (!leave.IsCancellationRequested)
         {
             await Eventually.PassAsync(TimeSpan.FromMilliseconds(random.Next(1, 1000)));
             TestNode node = random.Pick(favorite, favorite, random.Pick(cluster.Nodes));
             Plan shared = new(random);
+            shared = shared with { PayloadBytes = Math.Min(shared.PayloadBytes, maxPayloadBytes) };
             double variation = random.Pick(0, 0.05, 0.2);
 
             // HTTP/1.1 needs a connection for each concurrent request.

@@ -185,7 +185,8 @@ internal sealed class Http2Conversation(Connection connection, Request[] request
             stream.IsSendingOver = true;
         }
 
-        if (frame.Type != Http2FrameType.Data && Environment.TickCount64 - stream.OpenedMs >= MinReactionMs)
+        long ageMs = Environment.TickCount64 - stream.OpenedMs;
+        if (frame.Type != Http2FrameType.Data && ageMs >= Math.Max(MinReactionMs, 0.9 * stream.Request.Plan.TimeoutMs))
         {
             _timedOut.TrySetResult();
         }

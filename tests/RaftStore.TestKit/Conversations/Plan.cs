@@ -28,6 +28,9 @@ internal enum Ending { Finish, EndBodyEarly, ResetStream, GoAway, HalfClose, Clo
 /// <summary>What a client requests, and how it misbehaves.</summary>
 internal sealed record Plan
 {
+    /// <summary>How long a reactive client waits for the server, beyond its timeout.</summary>
+    private const int MaxReactionMs = 5000;
+
     /// <summary>The server's timeouts, and who has them. One that several share is listed, and so chosen, several times.</summary>
     private static readonly int[] TimeoutsMs =
     [
@@ -68,7 +71,7 @@ internal sealed record Plan
         Position = Draw(plan => plan.Position, random.NextDouble());
         TimeoutMs = Draw(plan => plan.TimeoutMs, [.. TimeoutsMs, random.Next(7000)]);
         JitterMs = Draw(plan => plan.JitterMs, 0, 3, 10, 30, 300);
-        IsReactive = Draw(plan => plan.IsReactive, true, false, false);
+        IsReactive = Draw(plan => plan.IsReactive, true, false);
         Ending = Draw(plan => plan.Ending, [.. Enum.GetValues<Ending>(), Ending.Finish, Ending.ResetStream, Ending.ResetStream]);
         ReadBytes = Draw(plan => plan.ReadBytes, 0, 100_000, Connection.MaxBytes, Connection.MaxBytes, Connection.MaxBytes);
         WindowBytes = Draw(plan => plan.WindowBytes, 0, 100, Http2Frame.DefaultWindowBytes, Connection.MaxBytes);
@@ -85,7 +88,7 @@ internal sealed record Plan
     public int Key { get; }
 
     /// <summary>The length of the value in its body, or else of padding.</summary>
-    public int PayloadBytes { get; }
+    public int PayloadBytes { get; init; }
 
     /// <summary>Whether it sends Content-Length.</summary>
     public bool AnnouncesLength { get; }
@@ -106,8 +109,8 @@ internal sealed record Plan
 
     public int JitterMs { get; }
 
-    /// <summary>Whether it stops stalling as soon as the server ends a request on its connection. The timers of the other requests are then about to fire, so
-    /// this hits them more exactly than any clock, even those that the table lacks.</summary>
+    /// <summary>Whether it stalls until the server ends one of its requests, at about <see cref="TimeoutMs"/> or later. The timers of the other requests are
+    /// then about to fire, so this hits them more exactly than any clock, even those that the table lacks.</summary>
     public bool IsReactive { get; }
 
     public Ending Ending { get; }
@@ -123,15 +126,18 @@ internal sealed record Plan
 
     public bool UsesHttp1 => PrefersHttp1 && !Endpoint.IsGrpc;
 
-    public int DrawStallMs(Random random) => Math.Max(0, TimeoutMs + random.Next(-JitterMs, JitterMs + 1));
+    /// <summary>How long it stalls if the server does nothing, without the jitter.</summary>
+    public int StallMs => IsReactive ? TimeoutMs + MaxReactionMs : TimeoutMs;
+
+    public int DrawStallMs(Random random) => Math.Max(0, StallMs + random.Next(-JitterMs, JitterMs + 1));
 
     /// <summary>How much of a body it sends before it stalls; null if it does not stall in the body.</summary>
     public int? StallOffset(int bodyBytes) => Stage switch
     {
         Stage.BodyStart => Math.Min(bodyBytes, (int)(Position * 10)),
 
-        // Mostly early, because that holds the node's memory at little cost to us.
-        Stage.Body => (int)(Math.Pow(Position, 3) * bodyBytes),
+        // Early in a long body, because that holds the node's memory at little cost to us.
+        Stage.Body => (int)(Position * Math.Min(bodyBytes, 100_000)),
         Stage.BodyEnd => bodyBytes,
         _ => null,
     };
