@@ -88,7 +88,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
         {
             cancellationToken.ThrowIfCancellationRequested();
             IFileSystem files = options.FileSystem ?? FileSystems.Default;
-            return StartAsync(options.ToSettings(), options.LoggerFactory, files, null, null, cancellationToken, options.ConfigureWebHost);
+            GuardedLoggerFactory loggers = new(options.LoggerFactory);
+            return StartAsync(options.ToSettings(), loggers, files, null, null, cancellationToken, options.ConfigureWebHost);
         });
     }
 
@@ -234,12 +235,18 @@ public sealed class RaftStoreServer : IAsyncDisposable
         // transfer and abort the open requests.
         bool hasFailed = _failure is not null;
         Task transfer = hasFailed ? Task.CompletedTask : _host.TransferLeadershipAsync();
-        await _app.StopAsync(new CancellationToken(canceled: hasFailed));
-        await transfer.WaitAsync(StopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await (Services.GetService<BackupScheduler>()?.StopAsync(isUrgent: hasFailed) ?? Task.CompletedTask);
-        await (hasFailed ? Task.CompletedTask : _host.LeaveIfWantedAsync());
-        await _host.StopAsync(StopTimeout);
-        await _app.DisposeAsync();
+        try
+        {
+            await _app.StopAsync(new CancellationToken(canceled: hasFailed));
+            await transfer.WaitAsync(StopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await (Services.GetService<BackupScheduler>()?.StopAsync(isUrgent: hasFailed) ?? Task.CompletedTask);
+            await (hasFailed ? Task.CompletedTask : _host.LeaveIfWantedAsync());
+        }
+        finally
+        {
+            await _host.StopAsync(StopTimeout);
+            await _app.DisposeAsync();
+        }
     }
 
     private void OnFatal(Exception failure)

@@ -420,24 +420,19 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             return;
         }
 
-        // Do not rejoin if an operator removed this read replica. The leader automatically removes only disconnected read replicas. A replica that received
-        // its own removal entry was connected, so an operator must have removed it.
-        WantsToRejoin = _settings.IsReadReplica && Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
-        try
+        if (_settings.IsReadReplica)
         {
-            if (_settings.IsReadReplica)
-            {
-                NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
-            }
-            else
-            {
-                NodeLog.RemovedFromCluster(_log, source);
-            }
+            // Do not rejoin if an operator removed this read replica. The leader automatically removes only disconnected read replicas. A replica that received
+            // its own removal entry was connected, so an operator must have removed it.
+            WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
+            NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
         }
-        finally
+        else
         {
-            BeginShutdown();
+            NodeLog.RemovedFromCluster(_log, source);
         }
+
+        BeginShutdown();
     }
 
     /// <inheritdoc/>
@@ -464,7 +459,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
         catch (Exception)
         {
-            // _onFatal must run even if the cleanup above fails, as it does without memory, with a broken logger, or once the node is closed.
+            // _onFatal must run even if the cleanup above fails, as it does without memory, or once the node is closed.
         }
 
         _onFatal(failure);

@@ -147,10 +147,11 @@ internal sealed class TlsFiles : IDisposable
             _refusal = Describe(e);
             SecurityLog.CertificateRefused(_log, Purpose, FileNames, Describe(e));
         }
-        catch
+        catch (Exception e)
         {
             // Otherwise the next attempt would take these files to be loaded.
             _seen = null;
+            _refusal = Describe(e);
             throw;
         }
     }
@@ -180,7 +181,8 @@ internal sealed class TlsFiles : IDisposable
         }
     }
 
-    private static bool IsBadFile(Exception e) => e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException;
+    private static bool IsBadFile(Exception e) =>
+        e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException or NotSupportedException;
 
     private static string Describe(Exception e) => e.Message.TrimEnd('.') + ".";
 

@@ -75,8 +75,9 @@ internal sealed class PeerTlsStream : IDisposable
             SendHeld(timeoutMs);
             _handshakeEndMs = null;
         }
-        catch (Exception e) when (e is AuthenticationException or IOException)
+        catch (Exception e) when (e is not (SocketException or ObjectDisposedException or OutOfMemoryException))
         {
+            // For malformed records, SslStream 10.0 throws more types than it documents.
             throw new HandshakeException($"the TLS handshake failed: {fault ?? e.GetBaseException().Message}");
         }
     }

@@ -156,7 +156,7 @@ public sealed class Supervisor
         }
         catch (Exception)
         {
-            // The logger has failed, so nobody is left to tell. It may be that of an application, whose process must go on.
+            // Even the report has failed, for example for lack of memory. The process may belong to an application, and must go on.
         }
     }
 

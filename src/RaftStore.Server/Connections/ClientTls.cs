@@ -28,11 +28,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     /// <summary>Adds TLS to a listening address.</summary>
     public void AddTo(ListenOptions endpoint)
     {
-        endpoint.Use(next => connection =>
-        {
-            InputOf(connection).Handshake = _handshakes.Begin();
-            return next(connection);
-        });
+        endpoint.Use(next => connection => ServeAsync(connection, next));
         endpoint.UseHttps(new TlsHandshakeCallbackOptions
         {
             HandshakeTimeout = HandshakeQueue.Timeout,
@@ -47,6 +43,20 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     }
 
     private static ClientPipeReader InputOf(ConnectionContext connection) => (ClientPipeReader)connection.Features.GetRequiredFeature<ClientPipeWriter>().Input;
+
+    private async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        ClientPipeReader input = InputOf(connection);
+        input.Handshake = _handshakes.Begin();
+        try
+        {
+            await next(connection);
+        }
+        catch (Exception) when (input.Handshake is not null)
+        {
+            // The handshake is refused. For malformed records, SslStream 10.0 throws more types than it documents, and than Kestrel catches.
+        }
+    }
 
     /// <summary>Called when the client's hello has its turn, before any cryptography.</summary>
     /// <exception cref="OperationCanceledException">The client has given up.</exception>

@@ -1,5 +1,6 @@
 using System.Numerics;
 using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
 
@@ -71,12 +72,12 @@ internal sealed class BodyReader(MemoryBudget budget)
             if (tooLong is not null || read.IsCompleted)
             {
                 body.Append(bytes, (int)bytes.Length);
-                reader.AdvanceTo(bytes.End);
+                Advance(reader, bytes.End, bytes.End);
                 return tooLong;
             }
 
             // A few bytes can stay in the connection's buffer. Kestrel's minimum data rate limits how long.
-            reader.AdvanceTo(bytes.Start, bytes.End);
+            Advance(reader, bytes.Start, bytes.End);
         }
     }
 
@@ -106,7 +107,7 @@ internal sealed class BodyReader(MemoryBudget budget)
                 CloseAfterResponse(context);
             }
 
-            reader.AdvanceTo(read.Buffer.End);
+            Advance(reader, read.Buffer.End, read.Buffer.End);
             if (refused is not null || read.IsCompleted)
             {
                 return refused;
@@ -132,6 +133,19 @@ internal sealed class BodyReader(MemoryBudget budget)
             {
                 memory.WaitsForClient = false;
             }
+        }
+    }
+
+    /// <exception cref="ConnectionResetException">The client has left since the read. Kestrel's reader knows that before <c>RequestAborted</c>.</exception>
+    private static void Advance(PipeReader reader, SequencePosition consumed, SequencePosition examined)
+    {
+        try
+        {
+            reader.AdvanceTo(consumed, examined);
+        }
+        catch (IOException left) when (left is not BadHttpRequestException)
+        {
+            throw new ConnectionResetException(left.Message, left);
         }
     }
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Server.Connections;
@@ -49,9 +50,9 @@ internal sealed class RequestScope(
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
             }
         }
-        catch (Exception exception) when (exception is (IOException and not BadHttpRequestException) or OperationCanceledException or SocketException)
+        catch (Exception exception) when (exception is ConnectionResetException or OperationCanceledException or SocketException)
         {
-            // The client has left. Every call to Kestrel's reader throws from then on, even before RequestAborted is cancelled.
+            // The client has disconnected.
             request.Audit?.End(AuditEntry.Cancelled, IsCutOff(context));
             context.Abort();
         }

@@ -133,8 +133,14 @@ internal sealed partial class IssuerKeys(ReplicaHost host, Authorizer permission
             Report(state, fetched.Keys.Count > 0 ? null : $"The issuer {issuer.Name} publishes no key for RS, PS or ES algorithms.");
             return fetched;
         }
-        catch (IssuerException failure)
+        catch (Exception failure)
         {
+            // A bug that one issuer's response brings out counts as an outage of that issuer alone.
+            if (failure is not IssuerException)
+            {
+                host.Supervisor.Report(Job.IssuerRefresh, failure);
+            }
+
             Report(state, $"The keys of the issuer {issuer.Name} cannot be fetched: {failure.Message}.");
             return null;
         }

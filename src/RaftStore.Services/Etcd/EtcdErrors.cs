@@ -46,7 +46,8 @@ internal static class EtcdErrors
     public static RpcException NoLeader() => Of(StatusCode.Unavailable, "no leader");
 
     /// <summary>The error for a stalled watch. Unlike <see cref="NoLeader"/>, this error makes etcd's Go client resume the watch on another member.</summary>
-    public static RpcException Stalled() => Of(StatusCode.Unavailable, "this member does not keep up with the cluster; use another one");
+    public static RpcException Stalled() =>
+        Of(StatusCode.Unavailable, "this member does not keep up with the cluster, or has restarted its watches; resume the stream on another one");
 
     /// <summary>Ends a stream whose credential has ended. etcd's clients then log in and resume, which they do not after <c>Unauthenticated</c>.</summary>
     public static RpcException CredentialEnded() => Of(StatusCode.Unavailable, "the credential of this stream has ended; log in again");

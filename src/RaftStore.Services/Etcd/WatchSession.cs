@@ -85,8 +85,8 @@ internal sealed class WatchSession : IAsyncDisposable
         _call = call;
         _responses = responses;
         _end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
-        _woken = new(host.Supervisor, ServeWokenAsync);
-        _catchingUp = new(host.Supervisor, CatchUpAsync);
+        _woken = new(host.Supervisor, ServeWokenAsync, Fail);
+        _catchingUp = new(host.Supervisor, CatchUpAsync, Fail);
 
         // When a watch starts at a past revision, etcd's clients expect all the past changes in one response.
         _owner = watches.NewOwner(call.Service.Caller);

@@ -1,9 +1,10 @@
 namespace RaftStore.Services.Etcd;
 
 /// <summary>A queue whose consumer runs only while there are items. An empty queue has no task. Thread-safe.</summary>
-/// <param name="consume">Takes at least one item, and must not throw. The calls never overlap. Each starts on the thread pool, or on the
+/// <param name="consume">Takes at least one item. The calls never overlap. Each starts on the thread pool, or on the
 /// <see cref="SynchronizationContext"/> of the queue's creator, so that a long queue takes turns with other work.</param>
-internal sealed class WorkQueue<T>(Supervisor supervisor, Func<Task> consume) : IThreadPoolWorkItem
+/// <param name="onFailure">Ends the queue's owner if the consumer throws. The waiting items are then dropped.</param>
+internal sealed class WorkQueue<T>(Supervisor supervisor, Func<Task> consume, Action<Exception> onFailure) : IThreadPoolWorkItem
 {
     private readonly SynchronizationContext? _context = SynchronizationContext.Current;
 
@@ -60,11 +61,27 @@ internal sealed class WorkQueue<T>(Supervisor supervisor, Func<Task> consume) : 
     }
 
     /// <summary>Calls the consumer. Called by the thread pool.</summary>
-    public void Execute() => supervisor.Start(Job.Request, ConsumeAsync);
+    public void Execute() => supervisor.Start(Job.Request, ConsumeAsync, Fail);
 
     private async Task ConsumeAsync()
     {
         await consume();
+        ScheduleUnlessEmpty();
+    }
+
+    private void Fail(Exception failure)
+    {
+        onFailure(failure);
+        lock (_items)
+        {
+            _items.Clear();
+        }
+
+        ScheduleUnlessEmpty();
+    }
+
+    private void ScheduleUnlessEmpty()
+    {
         lock (_items)
         {
             if (_items.Count == 0)

@@ -274,7 +274,7 @@ internal sealed class HealthService(
         }
 
         string names = string.Join(", ", failures.Select(failure => failure.Job.Name));
-        return new($"A background job has failed ({names})", string.Join(' ', failures.Select(failure => failure.Error.ReplaceLineEndings(" "))));
+        return new($"A background job has failed ({names})", string.Join("; ", failures.Select(failure => failure.Error.ReplaceLineEndings(" ").TrimEnd('.'))));
     }
 
     private HealthFault? FindBadCertificate()

@@ -151,7 +151,20 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             return joined;
         }
 
-        LockOutcome waited = await WaitAsync(call, ticket, request.TtlMs, endMs, caller);
+        ServiceCallContext cleanup = call with { Audit = null };
+        bool revokes = request.Lease == 0;
+        LockOutcome waited;
+        try
+        {
+            waited = await WaitAsync(call, ticket, request.TtlMs, endMs, caller);
+        }
+        catch
+        {
+            // Otherwise the claim would get the lock later, for a caller that never hears of it.
+            host.Supervisor.Start(Job.Request, () => KeepLeavingAsync(cleanup, ticket, revokes));
+            throw;
+        }
+
         if (waited.IsHolder || waited.Problem == Lost)
         {
             return waited;
@@ -159,8 +172,6 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
 
         // The write that joined the queue is undone now.
         call.Audit?.WriteOutcome = null;
-        ServiceCallContext cleanup = call with { Audit = null };
-        bool revokes = request.Lease == 0;
         if (!await TryLeaveAsync(cleanup, ticket, revokes))
         {
             host.Supervisor.Start(Job.Request, () => KeepLeavingAsync(cleanup, ticket, revokes));
@@ -198,6 +209,11 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             if (turn.Problem is not null && !outlasts)
             {
                 return turn;
+            }
+
+            if (host.Clock.NowMs >= endMs)
+            {
+                break;
             }
 
             if (isWoken)

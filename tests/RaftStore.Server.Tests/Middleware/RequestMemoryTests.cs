@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
 using RaftStore.Server.Middleware;
@@ -51,6 +52,18 @@ public sealed class RequestMemoryTests
         _time.Advance(TimeSpan.FromSeconds(5));
 
         Assert.Equal(ProblemType.RequestTimeout, (await reading.WaitAsync(Eventually.Deadline))?.Type);
+    }
+
+    // Defect, found by the fuzzer of conversations: this was logged as an internal error.
+    [Fact]
+    public async Task Value_AbortedJustAfterARead_CountsAsADisconnect()
+    {
+        (ManualRequest request, Task<Problem?> reading) = await BeginAsync(5000);
+        request.IsAborted = true;
+
+        await request.SendAsync(100);
+
+        await Assert.ThrowsAsync<ConnectionResetException>(() => reading);
     }
 
     [Fact]

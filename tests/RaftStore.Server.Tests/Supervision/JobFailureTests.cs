@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using Grpc.Core;
 using Microsoft.AspNetCore.Identity;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
@@ -146,7 +147,7 @@ public sealed class JobFailureTests : IDisposable
     }
 
     [Fact]
-    public async Task LockWaits_KeepThrowing_TheWaiterStillGetsItsTurn()
+    public async Task LockWaits_KeepThrowing_WaitersStillTimeOutOrGetTheirTurn()
     {
         await using RaftStoreServer server = await StartReadyAsync();
         using EtcdCaller etcd = new(server.ClientUrls[0]);
@@ -157,9 +158,72 @@ public sealed class JobFailureTests : IDisposable
         Task<LockResponse> waiting = etcd.CallAsync(EtcdMethods.Lock, request with { Lease = await etcd.GrantAsync(3600) });
 
         await Eventually.HoldsAsync("the job has failed again", () => _failures.GetValueOrDefault(Job.LockWaits) >= 2);
+        Assert.Equal(HttpStatusCode.Conflict, (await _http.PostAsJsonAsync("/v1/locks/job", new { ttl = "1h", wait = "300ms" })).StatusCode);
         Assert.False(waiting.IsCompleted);
         await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = held.Key });
         await waiting;
+    }
+
+    [Fact]
+    public async Task LockRequest_ThrowsWhileItWaits_LeavesTheQueue()
+    {
+        await using RaftStoreServer server = await StartReadyAsync();
+        using EtcdCaller etcd = new(server.ClientUrls[0]);
+        await _http.PostAsJsonAsync("/v1/locks/job", new { ttl = "1h" });
+
+        // The first failure wakes the request, which then renews its lease.
+        _failing = [Job.LockWaits, Job.LeaseBatches];
+        using HttpResponseMessage failed = await _http.PostAsJsonAsync("/v1/locks/job", new { ttl = "1h", wait = "1m" });
+
+        Assert.Equal(HttpStatusCode.InternalServerError, failed.StatusCode);
+        await Eventually.HoldsAsync("only the holder is left", async () => (await etcd.ListAsync("job/")).Count == 1);
+    }
+
+    [Fact]
+    public async Task StreamOfWatches_ItsSenderThrows_EndsAndReleasesItsWatches()
+    {
+        await using RaftStoreServer server = await StartReadyAsync();
+        using EtcdCaller etcd = new(server.ClientUrls[0]);
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch = etcd.Open(EtcdMethods.Watch);
+        await watch.CreateAsync(new WatchCreateRequest { Key = EtcdCaller.Bytes("a") });
+        await watch.NextAsync();
+        _failing = [Job.Request];
+
+        await etcd.PutAsync("a", "1");
+
+        Assert.Contains("Unexpected error", (await Assert.ThrowsAsync<RpcException>(watch.NextAsync)).Message);
+        await Eventually.HoldsAsync("the memory is released", () => server.Services.GetRequiredService<MemoryBudget>().Streams.UsedBytes == 0);
+    }
+
+    [Fact]
+    public async Task LoggerOfTheApplication_AlwaysThrows_TheServerServesAndStops()
+    {
+        RaftStoreServerOptions options = new() { DataDirectory = _directory.PathOf("data"), LoggerFactory = new LoggerFactory([new BrokenLogger()]) };
+
+        // The second start needs the directory that the first has locked.
+        for (int start = 0; start < 2; start++)
+        {
+            RaftStoreServer server = await RaftStoreServer.StartAsync(options);
+            await server.WaitUntilReadyAsync().WaitAsync(Eventually.Deadline);
+            await (await _http.GetAsync(new Uri(server.ClientUrls[0], "/v1/status"))).AssertSuccessAsync();
+            await server.StopAsync();
+        }
+    }
+
+    [Fact]
+    public async Task TlsClient_BeginsWithAnAlert_IsRefusedWithoutAFailure()
+    {
+        using RaftStoreTestCertificates ca = new("test");
+        TlsPaths files = ca.IssueFiles("server", "localhost");
+        await using RaftStoreServer server = await StartReadyAsync(("listen", "https://127.0.0.1:0"), ("tls-cert", files.Certificate), ("tls-key", files.Key));
+        using TcpClient client = new();
+        await client.ConnectAsync(IPAddress.Loopback, server.ClientUrls[0].Port);
+
+        // RFC 8446, section 6: the fatal alert handshake_failure.
+        await client.Client.SendAsync(new byte[] { 21, 3, 1, 0, 2, 2, 40 });
+
+        await client.GetStream().CopyToAsync(Stream.Null).WaitAsync(Eventually.Deadline);
+        Assert.Equal(0, server.Supervisor.ContainedCount);
     }
 
     [Fact]
@@ -265,6 +329,23 @@ public sealed class JobFailureTests : IDisposable
         if (fails)
         {
             throw new InvalidCastException(Bug);
+        }
+    }
+
+    private sealed class BrokenLogger : ILoggerProvider, ILogger
+    {
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public IDisposable BeginScope<TState>(TState state)
+            where TState : notnull => throw new InvalidCastException(Bug);
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+            throw new InvalidCastException(Bug);
+
+        public void Dispose()
+        {
         }
     }
 
