@@ -165,6 +165,10 @@ public sealed class NodeRuntime : IDisposable
         {
             // The thread was stopped while it wrote a snapshot, or waited for lost files. The node deletes unfinished files when it restarts.
         }
+        catch (Exception) when (IsFatal)
+        {
+            // This may follow from the first failure, and must not be reported in its place.
+        }
     }
 
     private void RunEventLoop()

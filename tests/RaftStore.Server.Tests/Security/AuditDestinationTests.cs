@@ -115,7 +115,8 @@ public sealed class AuditDestinationTests : IDisposable
             time.Advance(TimeSpan.FromMilliseconds(100));
             return !log.MustRefuse && File.ReadAllText(Path).Contains("after");
         });
-        Assert.Equal(["before", "after"], File.ReadLines(Path).Select(line => (string?)JsonNode.Parse(line)!["key"]));
+        string[] lines = await File.ReadAllLinesAsync(Path);
+        Assert.Equal(["before", "after"], lines.Select(line => (string?)JsonNode.Parse(line)!["key"]));
         Assert.Equal(1, log.Dropped);
     }
 

@@ -14,7 +14,6 @@ using RaftStore.Kv;
 using RaftStore.Node.Fairness;
 using RaftStore.Node.Supervision;
 using RaftStore.Server.Tests.Security;
-using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Fairness;
 using RaftStore.Services.Watches;
 using RaftStore.Storage.Files;
