@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Records a data directory, a snapshot and a backup target as golden test data.
-# Every later build must open them with the same keys, revisions and state
-# hashes. Run it after raising the rules version.
+# Every build that supports their rules version must open them with the same
+# keys, revisions and state hashes. Run it after raising that version.
 #
 #   scripts/golden.sh
 #

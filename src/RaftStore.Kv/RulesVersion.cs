@@ -9,8 +9,11 @@ public enum RulesVersion
     /// <summary>The log has not named its rules yet. The first command of every log is an <see cref="Commands.UpgradeRulesCommand"/>.</summary>
     None = 0,
 
-    /// <summary>The version of 1.0.0-rc.1, which every later build supports.</summary>
-    Oldest = 16,
+    /// <summary>The version of 1.0.0-rc.1. Every later build restores its snapshot files, but no node runs under these rules.</summary>
+    OldestRestorable = 16,
+
+    /// <summary>The oldest version that this build runs. Data directories and archived changes of older versions are refused.</summary>
+    Oldest = 17,
 
     /// <summary>The newest version that this build supports.</summary>
     Latest = Oldest,

@@ -42,7 +42,7 @@ public sealed class StateImporter : IDisposable
         _annex = readBlock;
         _state.Rules = RulesVersion.None;
         Require(Take(StateAnnex.Magic.Length).AsSpan().SequenceEqual(StateAnnex.Magic), "RaftStore's part has an unknown format");
-        _header = SnapshotFormat.ReadHeader(Take(SnapshotFormat.HeaderBytes), out int tables, out _hash);
+        _header = SnapshotFormat.ReadHeader(Take(SnapshotFormat.HeaderBytes), out int tables, out _hash, RulesVersion.OldestRestorable);
         for (; tables > 0; tables--)
         {
             StateTable? table = _state.Tables.Find(SnapshotFormat.ReadTableHeader(Take(SnapshotFormat.TableHeaderBytes), out long records));

@@ -69,6 +69,10 @@ public sealed class KvSnapshotLoader
         Refused,
     }
 
+    /// <summary>The oldest rules version to accept. Lower it only for a restore: a store of older rules cannot serve before
+    /// <see cref="Store.KvStore.Fork"/>.</summary>
+    public RulesVersion OldestRules { get; init; } = RulesVersion.Oldest;
+
     /// <summary>Adds the next block of the snapshot. Blocks may be split at any byte.</summary>
     /// <exception cref="FormatException">The bytes are not a snapshot in a known format; the loader cannot be used any more.</exception>
     public void Add(ReadOnlySpan<byte> block)
@@ -174,7 +178,7 @@ public sealed class KvSnapshotLoader
 
     private void TakeHeader()
     {
-        _header = SnapshotFormat.ReadHeader(_numbers, out _tablesLeft, out _hash);
+        _header = SnapshotFormat.ReadHeader(_numbers, out _tablesLeft, out _hash, OldestRules);
         _state = new KvState(KvLimits.Default) { Rules = RulesVersion.None };
         _keysLeft = _header.EntryCount;
         ExpectTableOrKey();

@@ -118,15 +118,16 @@ internal static class SnapshotFormat
     /// <summary>Reads a whole header. The counts in the header cannot be trusted until the whole snapshot has been read.</summary>
     /// <param name="tables">How many tables follow.</param>
     /// <param name="hash">The expected state hash of the snapshot's tables and versions.</param>
+    /// <param name="oldest">The oldest rules version to accept.</param>
     /// <exception cref="FormatException">The bytes are not a snapshot header in a format that this build supports.</exception>
-    internal static StateSummary ReadHeader(ReadOnlySpan<byte> source, out int tables, out UInt128 hash)
+    internal static StateSummary ReadHeader(ReadOnlySpan<byte> source, out int tables, out UInt128 hash, RulesVersion oldest = RulesVersion.Oldest)
     {
         if (!source.StartsWith(Magic))
         {
             throw new FormatException("This is not a snapshot of a RaftStore state machine.");
         }
 
-        RulesVersionTable.CheckFormat(BinaryPrimitives.ReadUInt32LittleEndian(source[8..]));
+        RulesVersionTable.CheckFormat(BinaryPrimitives.ReadUInt32LittleEndian(source[8..]), oldest);
         StateSummary summary = new()
         {
             Revision = source.FieldAt(2),

@@ -148,9 +148,15 @@ public sealed class KvStore : IDisposable
             throw new UnknownCommandException(error) { IsRulesUpgrade = CommandRegistry.Find(command) is CommandKind<UpgradeRulesCommand> };
         }
 
-        if (_state.Rules == RulesVersion.None && !(CommandLayout.TryRead(command, out UpgradeRulesCommand first) && first.Version >= RulesVersion.Oldest))
+        if (_state.Rules != RulesVersion.None)
         {
-            throw new UnknownCommandException(RulesVersionTable.TooOld) { IsTooOld = true };
+            return;
+        }
+
+        RulesVersion named = CommandLayout.TryRead(command, out UpgradeRulesCommand first) ? first.Version : RulesVersion.None;
+        if (named < RulesVersion.Oldest)
+        {
+            throw new UnknownCommandException(RulesVersionTable.TooOld(named)) { IsTooOld = true };
         }
     }
 
@@ -222,7 +228,8 @@ public sealed class KvStore : IDisposable
         return true;
     }
 
-    /// <summary>Prepares this state for a new cluster: raises the index and the revision, compacts all history, and publishes the result.</summary>
+    /// <summary>Prepares this state for a new cluster: raises the index and the revision, compacts all history, and publishes the result. A state
+    /// from before <see cref="RulesVersion.Oldest"/> gets the newest rules.</summary>
     /// <param name="index">The new applied index; ignored if lower than the current index. Lease ids are derived from the applied index.</param>
     /// <param name="revision">The new revision, at most <see cref="BumpRevisionCommand.MaxRevision"/>; ignored if lower than the current revision.</param>
     public void Fork(long index, long revision)
@@ -230,6 +237,12 @@ public sealed class KvStore : IDisposable
         ArgumentOutOfRangeException.ThrowIfGreaterThan(Math.Max(index, revision), BumpRevisionCommand.MaxRevision, nameof(revision));
         _state.BumpIndex(index);
         _state.BumpRevision(revision);
+        if (_state.Rules is > RulesVersion.None and < RulesVersion.Oldest)
+        {
+            // No log follows a restored state, so nothing depends on its old rules.
+            _state.Rules = RulesVersion.Latest;
+        }
+
         _recorded = [];
         Volatile.Write(ref _current, View());
     }

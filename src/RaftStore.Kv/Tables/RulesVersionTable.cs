@@ -3,10 +3,6 @@ namespace RaftStore.Kv.Tables;
 /// <summary>Stores the active <see cref="RulesVersion"/>.</summary>
 internal sealed class RulesVersionTable : StateTable
 {
-    /// <summary>Why a log or a snapshot from before <see cref="RulesVersion.Oldest"/> is refused, and what to do.</summary>
-    internal const string TooOld = "An older version of RaftStore wrote this data, and this version cannot read it. Nothing was changed. To move the keys, "
-        + "run the older version and kvctl export, then kvctl import into a new cluster. See 'Older data' in docs/upgrades.md.";
-
     private RulesVersionView _view = new(RulesVersion.None);
 
     internal RulesVersion Version
@@ -27,18 +23,29 @@ internal sealed class RulesVersionTable : StateTable
     }
 
     /// <summary>Checks the version in a header. This must come first, because the records of another version may have any layout.</summary>
-    /// <exception cref="FormatException">This build does not support the version.</exception>
-    internal static void CheckFormat(uint format)
+    /// <param name="oldest">The oldest version that the reader accepts.</param>
+    /// <exception cref="FormatException">The version is older than that, or newer than this build.</exception>
+    internal static void CheckFormat(uint format, RulesVersion oldest)
     {
-        if (format < (uint)RulesVersion.Oldest)
+        if (format < (uint)oldest)
         {
-            throw new FormatException(TooOld);
+            throw new FormatException(TooOld((RulesVersion)format));
         }
 
         if (format > (uint)RulesVersion.Latest)
         {
             throw new FormatException($"This data needs rules version {format}. Use a newer version of RaftStore.");
         }
+    }
+
+    /// <summary>Why data from before <see cref="RulesVersion.Oldest"/> is refused, and what to do.</summary>
+    internal static string TooOld(RulesVersion writer)
+    {
+        string wayOut = writer >= RulesVersion.OldestRestorable
+            ? "To move the data, run the older version and kvctl snapshot save, then kvctl snapshot restore of this version."
+            : "To move the keys, run the older version and kvctl export, then kvctl import into a new cluster.";
+        return $"An older version of RaftStore wrote this data, and this version cannot use it. Nothing was changed. {wayOut} "
+            + "See 'Older data' in docs/upgrades.md.";
     }
 
     /// <summary>Checks that a restored state has rules. Only the empty state from before a log's first command has none.</summary>
@@ -61,7 +68,7 @@ internal sealed class RulesVersionTable : StateTable
         }
 
         Version = (RulesVersion)BinaryPrimitives.ReadInt32LittleEndian(record);
-        return Version is >= RulesVersion.Oldest and <= RulesVersion.Latest;
+        return Version is >= RulesVersion.OldestRestorable and <= RulesVersion.Latest;
     }
 }
 

@@ -22,7 +22,7 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     /// <param name="progress">Receives the length of each block that was read.</param>
     public static BackupFile Check(SnapshotFileReader reader, string path, Action<int>? progress)
     {
-        KvSnapshotInfo facts = Read(reader, path, progress, new KvSnapshotLoader(checksOnly: true), loader => loader.Check());
+        KvSnapshotInfo facts = Read(reader, path, progress, checksOnly: true, loader => loader.Check());
         if (facts.AppliedIndex != reader.Metadata.LastIncluded.Index || facts.ClusterTimeMs != reader.Metadata.ClusterTimeMs)
         {
             throw new DataDirectoryException(path, -1,
@@ -44,10 +44,11 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     /// <inheritdoc cref="Load(IFileSystem, string)"/>
     /// <param name="progress">Receives the length of each block that was read.</param>
     public static KvStore Load(SnapshotFileReader reader, string path, Action<int>? progress) =>
-        Read(reader, path, progress, new KvSnapshotLoader(), KvStore.FromSnapshot);
+        Read(reader, path, progress, checksOnly: false, KvStore.FromSnapshot);
 
-    private static T Read<T>(SnapshotFileReader reader, string path, Action<int>? progress, KvSnapshotLoader loader, Func<KvSnapshotLoader, T> complete)
+    private static T Read<T>(SnapshotFileReader reader, string path, Action<int>? progress, bool checksOnly, Func<KvSnapshotLoader, T> complete)
     {
+        KvSnapshotLoader loader = new(checksOnly) { OldestRules = RulesVersion.OldestRestorable };
         try
         {
             for (ReadOnlyMemory<byte> block = reader.ReadBlock(); !block.IsEmpty; block = reader.ReadBlock())

@@ -22,13 +22,16 @@ public sealed class RulesVersionTests : IDisposable
         Assert.Equal((KvStatus.Done, RulesVersion.Oldest), (Put().Status, _store.Current.Rules));
     }
 
-    [Fact]
-    public void Log_BeginsWithAWriteOrOlderRules_IsRefusedWithAdvice()
+    [Theory]
+    [InlineData(RulesVersion.None, "kvctl export")]
+    [InlineData(RulesVersion.OldestRestorable - 1, "kvctl export")]
+    [InlineData(RulesVersion.Oldest - 1, "kvctl snapshot save")]
+    public void Log_BeginsWithAWriteOrOlderRules_IsRefusedWithAdvice(RulesVersion named, string advice)
     {
-        UnknownCommandException[] refusals =
-            [Assert.Throws<UnknownCommandException>(() => Put()), Assert.Throws<UnknownCommandException>(() => Upgrade(RulesVersion.Oldest - 1))];
+        UnknownCommandException refusal = Assert.Throws<UnknownCommandException>(() => named == RulesVersion.None ? Put() : Upgrade(named));
 
-        Assert.All(refusals, refusal => Assert.True(refusal.IsTooOld && refusal.Message.Contains("kvctl export")));
+        Assert.True(refusal.IsTooOld);
+        Assert.Contains(advice, refusal.Message);
         Assert.Equal(0, _store.Current.AppliedIndex);
     }
 
@@ -58,7 +61,8 @@ public sealed class RulesVersionTests : IDisposable
     // The changed setting makes the state differ from the empty one, which needs no rules.
     [Theory]
     [InlineData(RulesVersion.None, "no rules version")]
-    [InlineData(RulesVersion.Oldest - 1, "kvctl export")]
+    [InlineData(RulesVersion.OldestRestorable - 1, "kvctl export")]
+    [InlineData(RulesVersion.Oldest - 1, "kvctl snapshot save")]
     [InlineData(RulesVersion.Latest + 1, "Use a newer version")]
     public void Snapshot_OfUnsupportedRules_IsRefused(RulesVersion rules, string advice)
     {
@@ -67,6 +71,20 @@ public sealed class RulesVersionTests : IDisposable
         FormatException refusal = Assert.Throws<FormatException>(() => SnapshotBytes.Reload(other));
 
         Assert.Contains(advice, refusal.Message);
+    }
+
+    [Theory]
+    [InlineData(RulesVersion.OldestRestorable, RulesVersion.Latest)]
+    [InlineData(RulesVersion.Oldest, RulesVersion.Oldest)]
+    [InlineData(RulesVersion.None, RulesVersion.None)]
+    public void Fork_OfAState_ReplacesOnlyRulesThatThisBuildCannotRun(RulesVersion before, RulesVersion after)
+    {
+        using KvStore restored = new(new KvState(KvLimits.Default) { Rules = before });
+
+        restored.Fork(index: 10, revision: 10);
+
+        using KvStore started = SnapshotBytes.Reload(restored);
+        Assert.Equal(after, started.Current.Rules);
     }
 
     private KvResult Put() => new Step(PutCommand.Encode("k"u8, "v"u8)).ApplyTo(_store);

@@ -1,15 +1,9 @@
-using System.Buffers;
-using System.Buffers.Binary;
-using System.Formats.Tar;
-using System.IO.Compression;
 using System.Net.Http.Headers;
 using System.Net.Http.Json;
-using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using RaftStore.Backup;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
@@ -18,24 +12,18 @@ using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
-using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>The data directory, the snapshot and the backup target that <c>scripts/golden.sh</c> recorded for each rules version. If they no longer give the
-/// same state, the change is incompatible: put it behind a new <see cref="RulesVersion"/>, and never record an old one again.</summary>
+/// <summary>The data directory, the snapshot and the backup target that <c>scripts/golden.sh</c> recorded for each supported rules version. If they no longer
+/// give the same state, the change is incompatible: it needs a new <see cref="RulesVersion"/>. Never record a version again.</summary>
 public sealed class GoldenDataTests : IDisposable
 {
-    private const string Advice = "run the older version and kvctl export";
-
-    /// <summary>The rules version of 1.0.0-rc.1. It is repeated here, so that raising <see cref="RulesVersion.Oldest"/> fails these tests.</summary>
-    private const int FirstReleased = 16;
-
     private readonly TestCluster _cluster = new(Launchers.Any, 1);
     private readonly HttpClient _root = new() { DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Basic", "cm9vdDpzZWNyZXQ=") } };
 
-    public static TheoryData<int> Versions => [.. Enumerable.Range(FirstReleased, (int)RulesVersion.Latest - FirstReleased + 1)];
+    public static TheoryData<int> Versions => [.. Enumerable.Range((int)RulesVersion.Oldest, RulesVersion.Latest - RulesVersion.Oldest + 1)];
 
     private TestNode Node => _cluster.Nodes[0];
 
@@ -50,7 +38,7 @@ public sealed class GoldenDataTests : IDisposable
     public void Log_Replayed_GivesTheHashesOfItsWriter(int version)
     {
         string golden = Unpack(version);
-        JsonNode recorded = Read(golden, "status.json")["stateHash"]!;
+        JsonNode recorded = GoldenData.Read(golden, "status.json")["stateHash"]!;
         BackupFile backup = BackupFile.Check(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
 
         // The backup's file states the hash that its writer had after the last write.
@@ -81,7 +69,7 @@ public sealed class GoldenDataTests : IDisposable
         JsonNode keys = await GetAsync("/v1/kv?prefix=");
 
         Assert.Equal((version, (int)RulesVersion.Latest), ((int)finalized["previousRulesVersion"]!, (int)finalized["rulesVersion"]!));
-        Assert.True(JsonNode.DeepEquals(Read(golden, "keys.json"), keys), keys.ToJsonString());
+        Assert.True(JsonNode.DeepEquals(GoldenData.Read(golden, "keys.json"), keys), keys.ToJsonString());
     }
 
     [Theory]
@@ -99,20 +87,6 @@ public sealed class GoldenDataTests : IDisposable
         Assert.Equal((expected.Current.Revision, expected.Current.KeyCount), (restored.Current.Revision, restored.Current.KeyCount));
     }
 
-    [Fact]
-    public async Task DirectoryAndBackup_OfOlderRules_AreRefusedUntouched()
-    {
-        string golden = Unpack();
-        string data = Path.Combine(golden, "data");
-        string key = Path.Combine(golden, "key");
-        string snapshot = RewriteSnapshot(data, DataKeys.Load(key), RulesVersion.Oldest - 1);
-
-        await AssertRefusedUntouchedAsync(data, "--data-key-file", key);
-
-        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => BackupFile.Check(new PosixFileSystem(), snapshot));
-        Assert.Contains(Advice, refusal.Message);
-    }
-
     // The log does not say that its first command is committed, so the replay does not reach it.
     [Theory]
     [InlineData(true)]
@@ -125,7 +99,8 @@ public sealed class GoldenDataTests : IDisposable
         byte[] first = namesRules ? new UpgradeRulesCommand(RulesVersion.Oldest - 1).Encode().ToArray() : PutCommand.Encode("k"u8, "v"u8);
         RewriteLog(Node.DataPath, batches => [batches[0], WithCommand(batches[1], first)]);
 
-        await AssertRefusedUntouchedAsync(Node.DataPath);
+        string[] start = ["--data", Node.DataPath, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress];
+        await GoldenData.AssertRefusedUntouchedAsync(Node.DataPath, start, namesRules ? "kvctl snapshot save" : "kvctl export");
     }
 
     // As after an upgrade to a build that judges one entry differently.
@@ -150,14 +125,7 @@ public sealed class GoldenDataTests : IDisposable
         Assert.Contains("This state is not the one that the node had", recover.Output);
     }
 
-    private static JsonNode Read(string golden, string file) => JsonNode.Parse(File.ReadAllBytes(Path.Combine(golden, file)))!;
-
     private static EntryBatch WithCommand(EntryBatch batch, byte[] command) => EntryBatch.Seal(batch.Last, batch.ClusterTimeMs, EntryKind.Command, [command]);
-
-    /// <summary>LOCK is not read. A process that another test is starting may still have inherited this test's lock on it.</summary>
-    private static string[] HashFiles(string path) => [.. Directory.GetFiles(path, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
-        .Where(file => Path.GetFileName(file) != "LOCK")
-        .Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}")];
 
     /// <summary>Writes the log again with other batches, and keeps the checkpoint.</summary>
     /// <returns>The last index.</returns>
@@ -180,52 +148,15 @@ public sealed class GoldenDataTests : IDisposable
         return batches[^1].LastIndex;
     }
 
-    /// <summary>Writes the newest snapshot again, as plaintext and with another version in the header of its state.</summary>
-    /// <returns>The snapshot's path.</returns>
-    private static string RewriteSnapshot(string path, DataKeys keys, RulesVersion rules)
+    private string Unpack(int version)
     {
-        PosixFileSystem files = new();
-        using DataDirectory directory = DataDirectory.Open(files, path);
-        SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, directory.Identity!.Cluster, keys);
-        SnapshotFile latest = snapshots.Latest!;
-        using KvStore store = NodeRecovery.LoadSnapshot(snapshots, latest);
-        using KvReader reader = store.OpenReader()!;
-        ArrayBufferWriter<byte> content = new();
-        reader.WriteSnapshot(content);
-        byte[] bytes = content.WrittenSpan.ToArray();
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), (int)rules);
-
-        // A store keeps an existing snapshot of the same entry, so begin with an empty one.
-        Array.ForEach(Directory.GetFiles(directory.SnapshotPath), File.Delete);
-        SnapshotStore emptied = SnapshotStore.Open(files, directory.SnapshotPath, directory.Identity.Cluster);
-        using SnapshotFileWriter writer = emptied.Create(latest.Metadata);
-        writer.Write<byte>(bytes);
-        return emptied.PathOf(writer.Commit());
-    }
-
-    private string Unpack(int version = FirstReleased)
-    {
-        string archive = Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Server.Tests", "Cluster", "Golden", $"rules-{version}.tar.gz");
+        string archive = Path.Combine(GoldenData.Folder, $"rules-{version}.tar.gz");
         Assert.True(File.Exists(archive), $"{archive} is missing. After raising the rules version, run scripts/golden.sh.");
-        string target = Directory.CreateDirectory(Path.Combine(_cluster.Directory, "golden")).FullName;
-        using GZipStream tar = new(File.OpenRead(archive), CompressionMode.Decompress);
-        TarFile.ExtractToDirectory(tar, target, overwriteFiles: true);
-        return target;
+        return GoldenData.Unpack(archive, _cluster.Directory);
     }
 
     private IRunningProgram Start(string data, params string[] flags) =>
         Launchers.Any.Start(["--data", data, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress, .. flags]);
-
-    private async Task AssertRefusedUntouchedAsync(string data, params string[] flags)
-    {
-        await File.WriteAllTextAsync(Path.Combine(data, "snapshots", "unfinished.tmp"), "a start would remove this");
-        string[] before = HashFiles(data);
-        using IRunningProgram process = Start(data, flags);
-
-        Assert.Equal(3, await process.ExitCodeAsync());
-        Assert.Contains(Advice, process.Output);
-        Assert.Equal(before, HashFiles(data));
-    }
 
     private async Task<JsonNode> GetAsync(string target) => JsonNode.Parse(await _root.GetStringAsync(Node.ClientAddress + target))!;
 }
