@@ -9,6 +9,7 @@ import { Badge, Empty, Failure } from './views/components.js';
 import { Keys } from './views/keys.js';
 import { Locks } from './views/locks.js';
 import { Load, Overview } from './views/overview.js';
+import { isEditing } from './views/value.js';
 
 const THEME = 'raftstore.theme';
 const PAGES = [
@@ -32,7 +33,11 @@ function App({ signOnError }) {
 function Dashboard({ onLogOut }) {
   const [{ monitor }, setState] = useState({});
   useTask(signal => {
-    const started = new Monitor(() => signal.aborted || (started.error?.status === 401 ? onLogOut() : setState({ monitor: started })), signal);
+    const started = new Monitor(() => {
+      if (signal.aborted) return;
+      if (started.error?.status === 401 && !isEditing()) onLogOut();
+      else setState({ monitor: started });
+    }, signal);
   }, []);
   const route = useRoute();
   const page = PAGES.find(one => one.path === route.page) ?? PAGES[0];
@@ -52,7 +57,8 @@ function Dashboard({ onLogOut }) {
     </header>
     <main class=${monitor?.error && 'offline'}>
       <h1>${page.title}</h1>
-      ${monitor?.error && html`<${Offline} error=${monitor.error} members=${model?.members.filter(member => member !== model.self)} />`}
+      ${monitor?.error?.status === 401 ? html`<${LoginEnded} onLogIn=${onLogOut} />`
+        : monitor?.error && html`<${Offline} error=${monitor.error} members=${model?.members.filter(member => member !== model.self)} />`}
       ${model && page.readsStore && model.self?.isStale !== false && html`
         <p class="notice warn" role="status">
           <b>This data may be stale.</b> It is the copy on ${monitor.self.name}, which ${model.self?.healthy ? 'is behind' : 'has no leader and cannot write'}.
@@ -85,6 +91,12 @@ const Offline = ({ error, members = [] }) => html`
   <p class="notice bad" role="alert">
     <b>${error.message}</b> This page is out of date, and keeps retrying.
     ${members.filter(member => /^https?:\/\//.test(member.client)).map(member => html` <a href="${member.client}/ui/">Open ${member.name}</a>`)}
+  </p>`;
+
+/** The login form replaces the page, so it must wait while a value is being edited. */
+const LoginEnded = ({ onLogIn }) => html`
+  <p class="notice bad" role="alert">
+    <b>Your login has ended, and your edit is not saved.</b> Copy it before you log in again. <button onClick=${onLogIn}>Log in</button>
   </p>`;
 
 /** Explains gaps in the tables and plots. A member that is down has an alarm instead. */

@@ -436,6 +436,33 @@ public sealed class BrowserTests
     }
 
     [Fact]
+    public async Task Login_EndsDuringAnEdit_LeavesTheEditOnTheScreen()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await cluster.PutAsync(node, "a", "saved");
+        await SendAsync(node, "PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
+        await SendAsync(node, "PUT /v1/auth/users/ada", """{"password":"p","roles":["root"]}""");
+        await SendAsync(node, "POST /v1/auth/enable");
+        await using Browser browser = await Browser.OpenAsync(node);
+        await LogInAsync(browser, "ada", "p");
+        await browser.FollowAsync("Keys");
+        await browser.Field("Prefix").FillAsync("a");
+        await browser.Field("Prefix").PressAsync("Enter");
+        await browser.Button("Edit").ClickAsync();
+        await browser.Field("Value").FillAsync("not saved");
+
+        using HttpClient root = ClientOf(node, "root");
+        using HttpResponseMessage deleted = await root.DeleteAsync("/v1/auth/users/ada");
+
+        deleted.EnsureSuccessStatusCode();
+        await Expect(browser.Page.GetByText("Your login has ended, and your edit is not saved.")).ToBeVisibleAsync();
+        await Expect(browser.Field("Value")).ToHaveValueAsync("not saved");
+        await browser.Button("Cancel").ClickAsync();
+        await Expect(browser.Field("Password or token")).ToBeVisibleAsync();
+    }
+
+    [Fact]
     public async Task Cluster_RequiresClientCertificates_ShowsEveryMemberOrSaysWhyNot()
     {
         using TestCluster cluster = new(3, "--request-timeout", "2s");

@@ -50,6 +50,9 @@ function findJsonError(bytes) {
   }
 }
 
+/** True while the page shows an Editor. */
+export const isEditing = () => document.querySelector('form.editor') !== null;
+
 /** Edits `bytes`, and saves only if the key is still as in `base`. With `nameHint` instead of `name`, it also asks for the key. */
 export function Editor({ name, nameHint, base, bytes, onDone }) {
   const [draft, setDraft] = useState(() => draftOf(bytes));
@@ -90,7 +93,7 @@ export function Editor({ name, nameHint, base, bytes, onDone }) {
     setConflict(null);
   };
   return html`
-    <form class="stack" onSubmit=${save}>
+    <form class="stack editor" onSubmit=${save}>
       ${name == null && html`<label>Key<input class="key" required spellcheck=${false} value=${newName} onInput=${rename} /></label>`}
       <textarea aria-label="Value" rows="10" spellcheck=${false} value=${draft.text} onInput=${edit} />
       ${conflict && html`<${Conflict} ...${conflict} />`}
