@@ -23,10 +23,9 @@
 #   --read-replicas  instead measures the leader's CPU per put, with and without
 #                    watchers on three read replicas, in about two minutes. Uses
 #                    --watchers (10000), --rates (500), --rounds and --seconds
-#   --cells N        instead prints what a node and a mirror need, in N clusters
-#                    of three native nodes (2 to 99), idle and lightly loaded.
-#                    Takes a minute, and ten ports for each cluster. KVCTL=PATH
-#                    names another kvctl than that of scripts/native.sh
+#   --cells N        instead prints what a node needs, in N clusters of three
+#                    native nodes (2 to 99), idle and lightly loaded. Takes a
+#                    minute, and ten ports for each cluster
 #   --out DIR        where the results go (bench/results)
 #   --keys N         keys in the filled store (1000000)
 #   --clients LIST   clients of the closed loop (1,64,256)
@@ -113,8 +112,8 @@ disk() { echo $(($(du -sm "$data" | cut -f1) / ${#nodes[@]})); }
 
 measure_cells() {
   native=$(native_dir "$(host_arch)")
-  server=${server:-$native/raftstore} kvctl=${KVCTL:-$native/kvctl}
-  [[ -x $server && -x $kvctl ]] || die 1 "Run scripts/native.sh first, or set RAFTSTORE and KVCTL."
+  server=${server:-$native/raftstore}
+  [[ -x $server ]] || die 1 "Run scripts/native.sh first, or set RAFTSTORE."
   mkdir -p "$BUILD_DIR"
   data=$(mktemp -d "$BUILD_DIR/cells-XXXXXX") nodes=() others=()
   trap 'kill "${others[@]}" "${nodes[@]}" 2>/dev/null || true; wait; rm -rf "$data"' EXIT
@@ -143,10 +142,6 @@ measure_cells() {
   done
 
   row "a lightly loaded node" "$(disk)" "${nodes[@]}"
-  "$kvctl" mirror --from "$(url 0)" --endpoints "$(url 1)" --prefix cell0/ >/dev/null &
-  others+=($!)
-  sleep 3
-  row "a mirror" 0 "${others[-1]}"
 }
 
 if [[ -n $cells ]]; then

@@ -18,8 +18,6 @@
 #   Backups       backups to MinIO, SeaweedFS, Garage and rclone, from
 #                 conda-forge: restores, TLS, versioning, Object Lock, web
 #                 identity, and targets that hang, die or fill up
-#   Cells         kvctl mirror under faults and with a million keys, and the
-#                 procedures of docs/cells.md
 #   Conversations clients stall and leave around the timeouts of three nodes
 #                 with TLS, for CONVERSATION_SECONDS=N (1800) from SEED=N; needs
 #                 the native build and half an hour, so it runs only if named
@@ -29,6 +27,7 @@
 #   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them. Follows docs/from-etcd.md
+#                 and docs/cells.md
 #   Failover      leaders die or freeze, proxies restart, and links are reset
 #                 under CPU overload; OVERLOAD_SECONDS=N says for how long (60)
 #   Fleet         a node restarts under AGENTS=N (600) clients with mutual TLS,
@@ -83,7 +82,6 @@ Install       default  root    need_release need_debian_image test_suite
 Native        default  anyone  need_native test_clusters
 Extended      default  anyone  need_native need_extended_tools test_extended
 Backups       default  anyone  need_s3 test_suite
-Cells         default  anyone  test_suite
 Dashboard     default  anyone  need_chromium test_suite
 Differential  default  anyone  need_etcd test_suite
 Failover      default  anyone  need_etcd test_suite

@@ -94,7 +94,6 @@ items:
   - { name: Backups and restores, href: ../reference/backups.md }
   - { name: History and revert, href: ../reference/history.md }
   - { name: File formats, href: ../reference/import-export.md }
-  - { name: The mirror, href: ../reference/mirror.md }
   - { name: Measurements, href: ../reference/measurements.md }
   - { name: Security, href: ../../SECURITY.md }
   - { name: Changelog, href: ../../CHANGELOG.md }

@@ -14,7 +14,6 @@ using RaftStore.Kvctl.Leases;
 using RaftStore.Kvctl.LocalCluster;
 using RaftStore.Kvctl.Locks;
 using RaftStore.Kvctl.Migration;
-using RaftStore.Kvctl.Mirroring;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Snapshots;
 using RaftStore.Kvctl.Terminal;
@@ -45,7 +44,7 @@ internal static class CommandRunner
             StatusCommand.Create(), TopCommand.Create(), DoctorCommand.Create(), MemberCommand.Create(), MemberCommand.CreateTransfer(),
             SettingsCommand.Create(), QuotaCommand.Create(), UpgradeCommand.Create(), DebugCommand.Create()
         },
-        { "Backup and migration", SnapshotCommand.Create(), BackupCommand.Create(), ExportCommand.Create(), ImportCommand.Create(), MirrorCommand.Create() },
+        { "Backup and migration", SnapshotCommand.Create(), BackupCommand.Create(), ExportCommand.Create(), ImportCommand.Create() },
         {
             "Security",
             AuthCommand.CreateLogin(), AuthCommand.CreateLogout(), AuthCommand.Create(), UserCommand.Create(), RoleCommand.Create(), TokenCommand.Create(),

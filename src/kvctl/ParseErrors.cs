@@ -13,7 +13,6 @@ internal static class ParseErrors
         ["health"] = "status",
         ["leader"] = "status",
         ["move-leader"] = "transfer",
-        ["make-mirror"] = "mirror",
         ["scan"] = "list",
         ["keys"] = "list",
         ["cat"] = "get",

@@ -24,7 +24,7 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("native.sh", "--nosuch")]
     [InlineData("vendor-ui.sh", "--nosuch")]
     [InlineData("package.sh", "--nosuch")]
-    [InlineData("integration.sh", "Cells", "Nosuch")]
+    [InlineData("integration.sh", "Backups", "Nosuch")]
     [InlineData("docs.sh", "--nosuch")]
     [InlineData("cluster.sh", "nosuch")]
     [InlineData("cluster.sh", "heal", "1")]

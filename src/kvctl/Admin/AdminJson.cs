@@ -1,6 +1,5 @@
 using System.Text.Json.Serialization;
 using RaftStore.Contracts;
-using RaftStore.Kvctl.Mirroring;
 
 namespace RaftStore.Kvctl.Admin;
 
@@ -23,8 +22,7 @@ internal sealed record MemberOutput(
 internal sealed record StatusOutput(
     string? ClusterId,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader,
-    long Term, long CommitIndex, IReadOnlyList<ZoneStatus>? Zones, string? ZoneSummary, IEnumerable<MemberStatusOutput> Members, JsonElement? OtherClusters,
-    IReadOnlyList<MirrorStatusOutput>? Standby);
+    long Term, long CommitIndex, IReadOnlyList<ZoneStatus>? Zones, string? ZoneSummary, IEnumerable<MemberStatusOutput> Members, JsonElement? OtherClusters);
 
 internal sealed record MemberStatusOutput(
     string? Id, string? Name, string? Address, bool Reachable, string Health, string? Role, string? Zone, int? LeaderPriority, bool? ReadReplica,

@@ -1,5 +1,4 @@
 using RaftStore.Contracts;
-using RaftStore.Kvctl.Mirroring;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -32,11 +31,9 @@ internal static class StatusCommand
             return ExitCode.Unavailable;
         }
 
-        using NodeDiagnosticsClient reader = new(session);
-        List<Standby> standbys = (await Standby.ListAsync(view, reader, cancellationToken)).Body ?? [];
         if (session.IsJson)
         {
-            session.Print(Json.Line(ToOutput(view, standbys), AdminJson.Default.StatusOutput));
+            session.Print(Json.Line(ToOutput(view), AdminJson.Default.StatusOutput));
         }
         else
         {
@@ -58,7 +55,6 @@ internal static class StatusCommand
             session.Note($"{names.Key.Check} on {string.Join(", ", names)}: {names.Key.Message} {names.Key.Remedy}");
         }
 
-        standbys.ForEach(standby => session.Note($"{standby.Description} To change that, run {standby.PromoteCommand}"));
         if (view.PendingUpgrade is var (state, advice))
         {
             session.Note($"{state} {advice}");
@@ -189,7 +185,7 @@ internal static class StatusCommand
         ];
     }
 
-    private static StatusOutput ToOutput(ClusterView view, List<Standby> standbys) => new(
+    private static StatusOutput ToOutput(ClusterView view) => new(
         view.ClusterId, view.Leader is { Length: > 0 } leader ? leader : null, view.Term, view.CommitIndex,
         view.Cluster?.Zones, view.Cluster?.Zones is null ? null : view.Cluster.ZoneSummary, view.Rows.Select(row => ToOutput(row, view.CommitIndex)),
         OtherClusters: view.ForeignNodes.Count == 0 ? null : Json.Element(json =>
@@ -198,8 +194,7 @@ internal static class StatusCommand
             {
                 json.WriteString(node.Address, node.ClusterId);
             }
-        }),
-        Standby: standbys.Count == 0 ? null : standbys.ConvertAll(standby => standby.Status.ToOutput()));
+        }));
 
     private static MemberStatusOutput ToOutput(MemberRow row, long commitIndex) => new(
         row.Status?.Id ?? row.Member?.Id, row.Name, row.Address, Reachable: row.Status is not null, row.Health, row.Status?.Role ?? row.Member?.Role,

@@ -31,13 +31,11 @@ internal static class CheckCommand
             "--request-timeout", "How long a client waits for a response. After that, the outcome of a write is unknown.", "2s");
         Option<string> report = SharedOptions.Text("--report", "FILE", "check-report.html", "The HTML report to write. - is standard output.");
         var keep = new FlagOption("--keep-keys", "Keep the keys that the check wrote under check/.");
-        var mirror = new TextOption("--mirror-to", "URL,…",
-            "Also check kvctl mirror: mirror the keys into this other cluster, with the same credentials, and abort the mirror at random.");
         var command = new Command("check",
             "Checks that the cluster is linearizable. Runs concurrent clients against all nodes, records every response, then looks for an order of the "
             + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ.")
         {
-            duration, chaos, script, seed, clients, keys, rate, maxOperations, requestTimeout, report, keep, mirror,
+            duration, chaos, script, seed, clients, keys, rate, maxOperations, requestTimeout, report, keep,
         };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
@@ -55,7 +53,6 @@ internal static class CheckCommand
                 RequestTimeout = requestTimeout.GetRequiredValue(session),
                 ReportPath = session.Parsed.GetValue(report)!,
                 KeepsKeys = keep.GetValue(session),
-                MirrorTo = mirror.GetValue(session) is { } other ? GlobalOptions.ParseEndpoints(mirror.Name, other) : [],
                 Prefix = $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/",
                 CommandLine = "kvctl " + string.Join(' ', session.Parsed.Tokens.Select(token => token.Value)),
             };

@@ -111,7 +111,6 @@ internal static class CheckReport
         "coordination-wrong" => "a lease, a session, a lock or a quota broke a rule",
         "undecided" => "undecided: the search took too long",
         "watch-wrong" => "linearizable, but a watch missed a write or showed a wrong one",
-        "mirror-wrong" => "linearizable, but the mirror stopped or differed from its source",
         "states-differ" => "the nodes have different states",
         "states-unknown" => "linearizable, but the nodes could not be compared",
         _ => throw new ArgumentOutOfRangeException(nameof(summary), summary.Verdict, null),
@@ -140,12 +139,6 @@ internal static class CheckReport
         foreach ((_, string label, int count) in summary.Coordination.Counts)
         {
             yield return (Number(count), label);
-        }
-
-        if (summary.Mirror is { } mirror)
-        {
-            yield return (Number(mirror.Starts), "mirrors started");
-            yield return (Number(mirror.Comparisons), "comparisons of the mirror");
         }
     }
 

@@ -57,8 +57,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         using FaultDriver faults = new(options, connections, session.Client, _clock, session.Io.Error);
         using WatchChecks watch = new(session, options.Prefix, members.Nodes);
         await watch.BeginAsync(cancellationToken);
-        using MirrorCheck? mirror = options.MirrorTo.Count == 0 ? null : new MirrorCheck(session, options, members.Nodes);
-        long durationUs = await DriveAsync(load, workers, coordination, mirror, faults, cancellationToken);
+        long durationUs = await DriveAsync(load, workers, coordination, faults, cancellationToken);
 
         // Revoke the leases first: any open lease adds a log entry every second, and states can be compared only while the log is idle.
         _revocations.AddRange(coordination.OpenLeases.Select(RevokeAsync));
@@ -88,8 +87,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         problems.AddRange(finalCheck.Problems);
         Operation[] history = [.. workers.SelectMany(worker => worker.History).OrderBy(operation => operation.InvokedAt)];
         IReadOnlyList<string> missed = await watch.EndAsync(history, wasInterrupted ? TimeSpan.FromSeconds(2) : FinalStateCheck.MaxTime);
-        MirrorCheckResult? mirrored = mirror is null ? null : await mirror.EndAsync(FinalStateCheck.MaxTime, options.KeepsKeys);
-        problems.AddRange([.. missed, .. watch.Problems, .. mirrored?.Errors ?? []]);
+        problems.AddRange([.. missed, .. watch.Problems]);
 
         CoordinationResult coordinated = await faults.Flood.EvaluateAsync(session.Client, coordination.Evaluate());
         session.Note($"check: looking for an order that explains all {history.Length} operations");
@@ -111,7 +109,6 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             IsWatchWrong = missed.Count > 0,
             WatchedChanges = watch.Count,
             Coordination = coordinated,
-            Mirror = mirrored,
             Problems = problems,
         }.WithGap();
     }
@@ -119,7 +116,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Runs the clients and the faults for the requested time.</summary>
     /// <returns>The actual duration, in microseconds.</returns>
     private async Task<long> DriveAsync(
-        CheckContext load, CheckWorker[] workers, CoordinationCheck coordination, MirrorCheck? mirror, FaultDriver faults, CancellationToken cancellationToken)
+        CheckContext load, CheckWorker[] workers, CoordinationCheck coordination, FaultDriver faults, CancellationToken cancellationToken)
     {
         long durationUs = 0;
         using var loadOver = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, faults.Aborted);
@@ -130,7 +127,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         _clock.Start();
         Task progress = ShowProgressAsync(load, faults, finished.Token);
         Task driving = Task.WhenAll(workers.Select(worker => Task.Run(() => worker.RunAsync(over.Token), CancellationToken.None)));
-        Task coordinating = Task.WhenAll(coordination.RunAsync(over.Token), mirror?.RunAsync(over.Token) ?? Task.CompletedTask);
+        Task coordinating = coordination.RunAsync(over.Token);
         Task injecting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(faultsOver.Token);
         try
         {

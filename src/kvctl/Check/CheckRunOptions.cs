@@ -87,9 +87,6 @@ internal sealed record CheckRunOptions
     /// <summary>Whether to keep the keys that the check wrote.</summary>
     public bool KeepsKeys { get; init; }
 
-    /// <summary>The cluster to mirror the keys into; empty for none.</summary>
-    public IReadOnlyList<Uri> MirrorTo { get; init; } = [];
-
     /// <summary>The prefix of all keys of this run.</summary>
     public required string Prefix { get; init; }
 

@@ -44,24 +44,19 @@ internal sealed record CheckSummary
     /// <summary>The result of checking leases, sessions and locks.</summary>
     public CoordinationResult Coordination { get; init; } = new([], [], []);
 
-    /// <summary>The result of checking a mirror; null if none was requested.</summary>
-    public MirrorCheckResult? Mirror { get; init; }
-
     /// <summary>Problems other than violations.</summary>
     public required IReadOnlyList<string> Problems { get; init; }
 
     /// <summary>The longest interval without an acknowledged write while the clients ran, in microseconds since the run began.</summary>
     public (long FromUs, long ToUs) LongestGap { get; private init; }
 
-    /// <summary>One word for scripts: linearizable, not-linearizable, coordination-wrong, undecided, watch-wrong, mirror-wrong, states-differ or
-    /// states-unknown.</summary>
+    /// <summary>One word for scripts: linearizable, not-linearizable, coordination-wrong, undecided, watch-wrong, states-differ or states-unknown.</summary>
     public string Verdict => Result.Verdict switch
     {
         Verification.Verdict.NotLinearizable => "not-linearizable",
         _ when Coordination.RuleViolations.Count > 0 => "coordination-wrong",
         Verification.Verdict.GaveUp => "undecided",
         _ when IsWatchWrong => "watch-wrong",
-        _ when Mirror?.Errors.Count > 0 => "mirror-wrong",
         _ => States.AreEqual switch { true => "linearizable", false => "states-differ", null => "states-unknown" },
     };
 

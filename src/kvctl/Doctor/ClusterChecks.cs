@@ -1,6 +1,5 @@
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Admin;
-using RaftStore.Kvctl.Mirroring;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Membership;
@@ -64,29 +63,6 @@ internal static class ClusterChecks
         string[] replicas = [.. view.Rows.Where(row => row.Member?.ReadReplica == true).Select(row => row.Name!)];
         yield return Finding.Ok($"All {view.Rows.Count} members respond, and {view.Leader} leads."
             + (replicas.Length == 0 ? "" : $" Read replicas: {string.Join(", ", replicas)}."));
-    }
-
-    public static IEnumerable<Finding> Mirrors(ClusterDiagnostics cluster)
-    {
-        if (cluster.Standbys.Body is not { } standbys)
-        {
-            if (cluster.Standbys.Status is 401 or 403)
-            {
-                yield return Finding.Skipped("Whether the cluster is a standby is unknown: permission denied.", "Use an account that may read __mirror/*.");
-            }
-
-            yield break;
-        }
-
-        foreach (Standby standby in standbys.Where(standby => standby.IsAbandoned || !standby.Status.IsConsistent))
-        {
-            yield return standby.Status.HasDiverged
-                ? Finding.Error(standby.Description, $"Somebody else changed the copy. {PrefixMirror.ChooseASide}.")
-                : Finding.Warning(standby.Description, $"To use the keys, as after a restore, run {standby.PromoteCommand}. To keep a standby, "
-                    + "make sure that kvctl mirror runs, and reaches its source.");
-        }
-
-        yield return Finding.Ok(standbys.Count == 0 ? "Nothing is mirrored into this cluster." : string.Join(' ', standbys.Select(one => one.Description)));
     }
 
     public static IEnumerable<Finding> Zones(ClusterDiagnostics diagnostics)

@@ -1,11 +1,10 @@
 using System.Diagnostics;
 using RaftStore.Contracts;
-using RaftStore.Kvctl.Mirroring;
 using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.Doctor;
 
-/// <summary>The input of the checks. Collecting this data reads no keys but the mirrors' checkpoints, writes nothing, and needs no quorum.</summary>
+/// <summary>The input of the checks. Collecting this data reads no keys, writes nothing, and needs no quorum.</summary>
 /// <param name="View">All members, including those that do not respond.</param>
 /// <param name="Nodes">The members that responded.</param>
 /// <param name="Now">This machine's time in UTC, after the last response.</param>
@@ -16,9 +15,6 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
 
     /// <summary>The quotas of prefixes that the caller may see; empty if no member reports them.</summary>
     public IReadOnlyList<PrefixQuotaInfo> Quotas { get; init; } = [];
-
-    /// <summary>The prefixes that are mirrored into the cluster, and not promoted.</summary>
-    public NodeHttpResponse<List<Standby>> Standbys { get; init; }
 
     /// <summary>Queries all members in parallel.</summary>
     /// <exception cref="Client.RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
@@ -41,8 +37,7 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
         }));
         PrefixQuotaList? quotas = nodes.Where(node => node.Status.Phase == "running").MaxBy(node => node.Status.AppliedIndex) is { } newest
             ? (await reader.GetAsync(newest.Endpoint, "/v1/quotas?consistency=stale", ApiJson.Default.PrefixQuotaList, cancellationToken)).Body : null;
-        NodeHttpResponse<List<Standby>> standbys = await Standby.ListAsync(view, reader, cancellationToken);
-        return new ClusterDiagnostics(view, nodes, DateTime.UtcNow) { Quotas = quotas?.Quotas ?? [], Standbys = standbys };
+        return new ClusterDiagnostics(view, nodes, DateTime.UtcNow) { Quotas = quotas?.Quotas ?? [] };
     }
 
     private static Task<NodeStateHash?[]> ReadHashesAsync(NodeDiagnosticsClient reader, Uri node, long[] indexes, CancellationToken cancellationToken) =>

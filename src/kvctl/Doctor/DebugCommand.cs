@@ -45,10 +45,6 @@ internal static class DebugCommand
         {
             Nodes = [.. cluster.Nodes.Select(Redact)],
             Quotas = [.. cluster.Quotas.Select(quota => quota with { Prefix = "(redacted)" })],
-            Standbys = cluster.Standbys with
-            {
-                Body = cluster.Standbys.Body?.ConvertAll(standby => standby with { Status = standby.Status with { Prefix = [.. "(redacted)"u8] } }),
-            },
         };
         DoctorReport diagnosis = new(cluster);
         DebugBundleFile[][] ofNodes = await Task.WhenAll(cluster.Nodes.Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));

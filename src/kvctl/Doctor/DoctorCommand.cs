@@ -10,7 +10,7 @@ internal static class DoctorCommand
     {
         var strict = new FlagOption("--strict", "Exit with 6 for warnings too.");
         var command = new Command("doctor", "Finds problems in the cluster. Shows the health checks that fail on any member, and checks zones, agreement, "
-            + "versions, sync time, clocks, limits, memory, certificates, backups and mirrors. It says what to do about each problem, changes nothing and "
+            + "versions, sync time, clocks, limits, memory, certificates and backups. It says what to do about each problem, changes nothing and "
             + "needs no quorum. Exits with 6 if it finds an error, and with 4 if no node responds.")
         {
             strict,

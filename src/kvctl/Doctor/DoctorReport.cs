@@ -20,7 +20,6 @@ internal sealed class DoctorReport(ClusterDiagnostics cluster)
         ("memory", NodeChecks.Memory),
         ("certificates", NodeChecks.Certificates),
         ("backups", ClusterChecks.Backups),
-        ("mirrors", ClusterChecks.Mirrors),
     ];
 
     /// <summary>The members' failing health checks, and then the findings of doctor's own checks; each of those has at least one.</summary>

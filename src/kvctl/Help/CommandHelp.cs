@@ -90,10 +90,8 @@ internal static class CommandHelp
     public static IEnumerable<(string Name, string Text)> Arguments(Command command) => command.Arguments.Select(argument =>
         (argument.Name, argument.Description + Default(argument.HasDefaultValue ? argument.GetDefaultValue() : null)));
 
-    /// <summary>A command's own options and those that it inherits, except the global ones.</summary>
+    /// <summary>A command's own options.</summary>
     public static IEnumerable<(string Name, string Text)> Options(Command command) => command.Options
-        .Concat(command.Parents.OfType<Command>().Where(parent => parent is not RootCommand)
-            .SelectMany(parent => parent.Options.Where(option => option.Recursive)))
         .Where(option => option.Action is null)
         .Select(option => (
             string.Join(", ", option.Aliases.Prepend(option.Name).OrderBy(name => name.StartsWith("--")))

@@ -220,24 +220,6 @@ internal static class Examples
         # Move in from Consul
         consul kv export | kvctl import - --format consul
 
-        # Copy a running etcd, and follow its changes
-        kvctl import --from-etcd http://10.0.0.1:2379
-
-        # Copy a prefix from one saved context to another, and keep it current
-        kvctl mirror --from-context old --context new --prefix orders/
-
-        # Fail if the copy is more than a minute behind
-        kvctl mirror status --context new --prefix orders/ --max-lag 1m
-
-        # Compare the copy with the source
-        kvctl mirror verify --from-context old --context new --prefix orders/
-
-        # Switch to the copy, after the writers have stopped
-        kvctl mirror promote --from-context old --context new --prefix orders/
-
-        # Let the next mirror overwrite the prefix in the cluster "old"
-        kvctl mirror reset --context old --prefix orders/
-
         # Log in, and type the password at the prompt
         kvctl login alice
 

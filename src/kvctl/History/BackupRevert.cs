@@ -10,12 +10,11 @@ using RaftStore.Raft;
 namespace RaftStore.Kvctl.History;
 
 /// <summary><c>kvctl revert --from-backup</c>: restores the backup in this process, and writes the keys of the prefix that differ from it.</summary>
-internal sealed class BackupRevert(Session session, KeyRange range) : IRevert, IDisposable
+internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 {
     /// <summary>How often a step is sent if only keys with a lease make its conditions fail.</summary>
     private const int MaxAttempts = 10;
 
-    private readonly RevertSteps _writer = new(session);
     private List<StoreEntry> _backup = [];
     private BackupComparison _previewed = new();
     private List<int> _steps = [];
@@ -28,8 +27,6 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert, I
 
     /// <summary>True once a write may have been sent.</summary>
     public bool HasBegun { get; private set; }
-
-    public void Dispose() => _writer.Dispose();
 
     /// <summary>Reads the backup, compares it with the cluster, and sets <see cref="Preview"/>. Writes nothing.</summary>
     /// <param name="to">A revision or a time.</param>
@@ -62,7 +59,7 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert, I
 
         ImportPlan plan = RevertSteps.ToImport(_previewed.Changes);
         await FileImportCommand.CheckSizesAsync(session, plan, cancellationToken);
-        _steps = await _writer.PlanAsync(_previewed.Changes, cancellationToken);
+        _steps = [.. plan.Batches.Select(batch => batch.Count)];
         Preview = new RevertResult
         {
             Applied = false,
@@ -183,7 +180,7 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert, I
             for (int attempt = 1; ; attempt++)
             {
                 List<PlannedChange> step = now.Changes.GetRange(now.Changes.Count - (_previewed.Changes.Count - done), count);
-                revision = await _writer.CommitAsync(batches, step, now.Revision, cancellationToken);
+                revision = await RevertSteps.CommitAsync(batches, step, cancellationToken);
                 if (revision is not null)
                 {
                     break;

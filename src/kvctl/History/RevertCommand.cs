@@ -1,9 +1,7 @@
-using Grpc.Core;
 using RaftStore.Backup;
 using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Backups;
-using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -76,7 +74,7 @@ internal sealed class RevertCommand
             throw new UsageException($"{stray.Name} needs --from-backup");
         }
 
-        using BackupRevert? backup = target is null ? null : new(session, range);
+        BackupRevert? backup = target is null ? null : new(session, range);
         try
         {
             if (backup is not null)
@@ -109,14 +107,6 @@ internal sealed class RevertCommand
             }
 
             return ArchiveOptions.Report(session, new BackupException(failure.Error, $"revert: not applied: {message}", failure));
-        }
-        catch (EtcdException failure)
-        {
-            bool isUnknown = backup!.HasBegun && !failure.IsDenied
-                && failure.Code is not (StatusCode.InvalidArgument or StatusCode.ResourceExhausted or StatusCode.FailedPrecondition);
-            session.Note($"revert: {(isUnknown ? "outcome unknown: it may have been applied, so run it again" : "not applied")}. {failure.Message}");
-            return isUnknown ? ExitCode.Unknown : failure.IsDenied ? ExitCode.Denied
-                : failure.Code == StatusCode.InvalidArgument ? ExitCode.Usage : ExitCode.Unavailable;
         }
     }
 

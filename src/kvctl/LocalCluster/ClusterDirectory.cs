@@ -84,7 +84,7 @@ internal sealed partial class ClusterDirectory(string root)
     public ChaosNode Target(int node) =>
         new($"n{node}", MemberId().Match(ReadIdentity(node)).Value, Find(node) is { IsPaused: false } ? new Uri(ClientUrl(node)) : null);
 
-    public SslClientAuthenticationOptions? ReadTls() => TlsFiles.Read(("the CA", "", ""), CaFile, null, null);
+    public SslClientAuthenticationOptions? ReadTls() => TlsFiles.Read("the CA", CaFile);
 
     /// <summary>Reads <c>cluster.conf</c>. Returns false if the file does not exist.</summary>
     public bool TryLoad()

@@ -65,7 +65,7 @@ internal sealed class GlobalOptions
     /// <summary>The TLS options; null for the system's defaults.</summary>
     /// <param name="saved">The CA file of the context in use.</param>
     public SslClientAuthenticationOptions? Tls(ParseResult parsed, CommandIo io, string? saved) => TlsFiles.Read(
-        ("--cacert", "--cert", "--key"), CaFile(parsed, io) ?? saved, Path(parsed, io, _certificate, "KVCTL_CERT"), Path(parsed, io, _key, "KVCTL_KEY"));
+        "--cacert", CaFile(parsed, io) ?? saved, Path(parsed, io, _certificate, "KVCTL_CERT"), Path(parsed, io, _key, "KVCTL_KEY"));
 
     /// <summary>The file in <c>--cacert</c> or <c>KVCTL_CACERT</c>; null if neither is set.</summary>
     public string? CaFile(ParseResult parsed, CommandIo io) => Path(parsed, io, _caFile, "KVCTL_CACERT");
@@ -107,7 +107,7 @@ internal sealed class GlobalOptions
 
     /// <summary>Parses addresses that are separated by commas.</summary>
     /// <exception cref="UsageException">An address is invalid, or the list is empty.</exception>
-    public static List<Uri> ParseEndpoints(string source, string text)
+    private static List<Uri> ParseEndpoints(string source, string text)
     {
         var endpoints = new List<Uri>();
         foreach (string part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))

@@ -72,12 +72,6 @@ internal sealed class Session : IDisposable
     /// <summary>The file in <c>--token-file</c>; null without one.</summary>
     public TokenFile? TokenFile => _tokenFile.Value;
 
-    /// <summary><c>NAME:PASSWORD</c>; null without <c>--user</c>.</summary>
-    public string? Login => Authorization is { Scheme: "Basic", Parameter: { } pair } ? Encoding.UTF8.GetString(Convert.FromBase64String(pair)) : null;
-
-    /// <summary>The bearer token; null if there is none.</summary>
-    public string? Token => Login is null ? Authorization?.Parameter : null;
-
     /// <summary>The id of the cluster that the user named; null for any.</summary>
     public string? ClusterId { get; }
 
@@ -99,6 +93,12 @@ internal sealed class Session : IDisposable
 
     /// <summary>Whether the command has begun to talk to the cluster.</summary>
     public bool HasClient => _client is not null;
+
+    /// <summary><c>NAME:PASSWORD</c>; null without <c>--user</c>.</summary>
+    private string? Login => Authorization is { Scheme: "Basic", Parameter: { } pair } ? Encoding.UTF8.GetString(Convert.FromBase64String(pair)) : null;
+
+    /// <summary>The bearer token; null if there is none.</summary>
+    private string? Token => Login is null ? Authorization?.Parameter : null;
 
     /// <summary>Returns the members once the cluster has a leader; null if no election ends within <see cref="Timeout"/>.</summary>
     /// <exception cref="RaftStoreException">No node responds.</exception>

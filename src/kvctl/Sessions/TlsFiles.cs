@@ -9,16 +9,21 @@ namespace RaftStore.Kvctl.Sessions;
 internal static class TlsFiles
 {
     /// <summary>Reads PEM files.</summary>
-    /// <param name="names">The names of the options or environment variables that supplied the files, for error messages.</param>
+    /// <param name="caName">What error messages call <paramref name="caFile"/>.</param>
     /// <param name="caFile">The CAs to trust; null for the system's trust store.</param>
     /// <param name="certificate">The client certificate; null for none.</param>
     /// <param name="key">The certificate's key.</param>
     /// <returns>Null if there are no files.</returns>
     /// <exception cref="UsageException">A file is missing or invalid.</exception>
-    public static SslClientAuthenticationOptions? Read((string CaFile, string Certificate, string Key) names, string? caFile, string? certificate,
-        string? key) => (certificate is null) != (key is null)
-        ? throw new UsageException($"{names.Certificate} and {names.Key} must be given together")
-        : PemFiles.Read(caFile, certificate, key, e => Error(names.CaFile, caFile!, e), e => Error(names.Certificate, certificate!, e));
+    public static SslClientAuthenticationOptions? Read(string caName, string? caFile, string? certificate = null, string? key = null)
+    {
+        if ((certificate is null) != (key is null))
+        {
+            throw new UsageException("--cert and --key must be given together");
+        }
+
+        return PemFiles.Read(caFile, certificate, key, e => Error(caName, caFile!, e), e => Error("--cert", certificate!, e));
+    }
 
     private static UsageException Error(string name, string path, Exception failure) => new(failure is CryptographicException
         ? $"{name} '{path}' cannot be used: {failure.Message}" : $"{name} '{path}' cannot be read: {FileErrors.Of(path, failure)}");

@@ -56,24 +56,21 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Move_FromALiveEtcd_ControllersGoOnWithoutARestart()
+    public async Task Move_FromAnEtcdSnapshot_ControllersGoOnWithoutARestart()
     {
         Requires.Programs("kubeadm", "kube-apiserver", "kube-controller-manager", "etcd", "etcdctl");
         using ControlPlane plane = await ControlPlane.CreateAsync();
         using Store etcd = new(plane.Pki, isEtcd: true), store = new(plane.Pki, isEtcd: false);
-        await Task.WhenAll(etcd.StartAsync(), store.StartAsync());
+        await etcd.StartAsync();
         await plane.StartApiServerAsync(etcd);
         plane.StartControllers();
         await DeployAsync(plane, "before");
 
-        using ServerProcess import = ServerProcess.StartProgram(store.KvctlCommand("import", "--from-etcd", etcd.Endpoints));
-        await WriteDuringAsync(plane, "moving", () => Eventually.HoldsAsync(
-            "it follows etcd", () => Task.FromResult(import.Output.Contains("follow")), () => import.Output));
         List<string> names = await plane.ListAsync(ConfigMaps);
         plane.KillApiServer();
-        import.Signal(Signals.Interrupt);
-        Assert.True(await import.ExitCodeAsync() == 0, import.Output);
+        Assert.Equal(0, (await etcd.EtcdctlAsync("snapshot", "save", $"{plane.Pki}/etcd.db")).Code);
         etcd.Kill();
+        await store.RestoreAsync($"{plane.Pki}/etcd.db");
         await plane.StartApiServerAsync(store);
 
         Assert.Equal(names, await plane.ListAsync(ConfigMaps));

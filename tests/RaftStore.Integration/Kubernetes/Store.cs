@@ -43,12 +43,8 @@ internal sealed class Store : ILauncher, IDisposable
 
     public void Kill() => Cluster.Nodes.Where(node => node.IsRunning).ToList().ForEach(node => node.Kill());
 
-    /// <summary>The command of <c>kvctl</c> for the first node. An etcd that it reads has the same certificates.</summary>
-    public string[] KvctlCommand(params string[] arguments) =>
-    [
-        "env", "--default-signal=INT", .. Credentials.Chunk(2).Select(flag => $"ETCDCTL_{flag[0][2..].ToUpperInvariant()}={flag[1]}"),
-        .. Programs.Kvctl, .. arguments, "--endpoints", ClientUrl(First), .. Credentials,
-    ];
+    /// <summary>The command of <c>kvctl</c> for the first node.</summary>
+    public string[] KvctlCommand(params string[] arguments) => [.. Programs.Kvctl, .. arguments, "--endpoints", ClientUrl(First), .. Credentials];
 
     /// <summary>Runs <c>etcdctl</c> on the first node.</summary>
     public Task<(int Code, string Output)> EtcdctlAsync(params string[] arguments)

@@ -58,10 +58,6 @@ public sealed class HelpTests
     });
 
     [Fact]
-    public async Task Help_OfASubcommand_HasTheOptionsThatItInherits() =>
-        Assert.Contains("\n  --from-context NAME ", await RunAsync("kvctl mirror verify --help"));
-
-    [Fact]
     public async Task Options_ListsGlobalOptionsVariablesAndExitCodes()
     {
         string text = await RunAsync("kvctl options");

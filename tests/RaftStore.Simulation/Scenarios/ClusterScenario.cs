@@ -2,7 +2,6 @@ using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Tenants;
 
@@ -12,7 +11,7 @@ namespace RaftStore.Simulation.Scenarios;
 /// end: every pending request must finish, and all nodes must reach the same state.</summary>
 internal sealed class ClusterScenario
 {
-    public const long FaultyMs = 15_000;
+    private const long FaultyMs = 15_000;
 
     private const long IdleMs = 1_000;
 
@@ -47,11 +46,6 @@ internal sealed class ClusterScenario
         world.Arrived += new StaleDiskInvariants(world).Arrives;
     }
 
-    public SimulatedWorld World => _world;
-
-    /// <summary>The keys and their history, according to the committed log.</summary>
-    public ModelKeyspace CommittedKeys => _world.Invariants.Model.Keys;
-
     /// <summary>One seed in seven runs the services, and another has lasting faults.</summary>
     public static FaultProfile Draw(ulong seed)
     {
@@ -71,7 +65,7 @@ internal sealed class ClusterScenario
     }
 
     /// <summary>Forms the cluster, and starts the clients and the faults.</summary>
-    public void Start()
+    private void Start()
     {
         _world.FormCluster();
         if (_services is null)
@@ -97,7 +91,7 @@ internal sealed class ClusterScenario
     }
 
     /// <summary>Ends the faults, runs the second phase, and checks the whole run.</summary>
-    public void Finish()
+    private void Finish()
     {
         HealSomeMachines();
         _workload.Finish();

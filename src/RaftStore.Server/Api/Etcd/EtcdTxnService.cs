@@ -9,22 +9,13 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
     /// <summary>The maximum overhead per comparison or operation, in bytes, when a transaction is encoded as a command.</summary>
     private const int PartOverheadBytes = 64;
 
-    /// <summary>A transaction from <c>kvctl mirror</c> may exceed the size limit by 1/64 of the memory budget. Executing a transaction takes about ten times
-    /// its size in memory.</summary>
-    private const int MirrorShare = 64;
-
     /// <summary>Executes a transaction.</summary>
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         int parts = EtcdTxnValidator.Check(request);
         memory.HoldParts(call.Http, parts);
         KvTransaction transaction = ToTransaction(request);
-
-        // Transactions from kvctl mirror get a higher size limit. The kvctl mirror command adds a checkpoint key to each transaction, even if the transaction
-        // is already at the size limit. In addition, kvctl mirror sends a whole resync as a single transaction, and so does kvctl revert --from-backup.
-        bool isMirrored = request.Compare is [var guard, ..] && MirrorKeys.Contains(guard.Key.Span);
-        int mirrorBytes = isMirrored ? (int)Math.Min(node.Budget.TotalBytes / MirrorShare, HardLimits.MaxValueBytes) : 0;
-        int uncountedBytes = (parts * PartOverheadBytes) + mirrorBytes;
+        int uncountedBytes = parts * PartOverheadBytes;
         ChangeOutcome outcome = await store.TransactAsync(call.Service with { Aborted = call.Cancelled }, transaction, IsSerializable(request), uncountedBytes);
         return await EtcdKvService.RespondAsync(call, outcome, !transaction.OnlyReads,
             async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = node.HeaderAt(outcome.Result.Revision) });

@@ -62,15 +62,6 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning backups: No backup has succeeded"] = cluster => cluster.Backups = _ => Reply.Json(200, """{"target":"/b","intervalMs":1000}"""),
         ["skipped backups: The backups of n2 are unknown: its version is too old"] = SecondBackups(Reply.Problem(404, "not-found", outcome: null)),
         ["skipped backups: The backups of n2 are unknown: permission denied"] = SecondBackups(Reply.Problem(403, "forbidden", outcome: null)),
-        ["warning mirrors: The cluster is an unpromoted standby for all keys (following, but no mirror is working)"] = cluster =>
-            cluster.Checkpoints = FakeCluster.CheckpointOf("", "Following", age: TimeSpan.FromHours(1)),
-        ["warning mirrors: The cluster is an unpromoted standby for the prefix 'restored/' (following, but no"] = cluster =>
-            cluster.Checkpoints = FakeCluster.CheckpointOf("restored/", "Following", more: ",\"destination\":\"000000000000000d\""),
-        ["warning mirrors: The cluster is an unpromoted standby for all keys (copying"] = cluster =>
-            cluster.Checkpoints = FakeCluster.CheckpointOf("", "Copying"),
-        ["error mirrors: The cluster is an unpromoted standby for all keys (diverged"] = cluster =>
-            cluster.Checkpoints = FakeCluster.CheckpointOf("", "Following", more: ",\"foreignWrite\":\"x\""),
-        ["skipped mirrors: Whether the cluster is a standby is unknown"] = cluster => cluster.Checkpoints = Reply.Problem(403, "forbidden", outcome: null),
         ["skipped clock: No member reported"] = cluster => cluster.Every = status => status with { Time = null },
     };
 
@@ -93,22 +84,6 @@ public sealed class DoctorCommandTests : IDisposable
         Assert.Equal(checklist,
             ran.Text.Split('\n').Where(line => line.StartsWith("ok ")).Select(line => line[2..].TrimStart().Split(' ')[0]));
         Assert.All(_cluster.Requests, request => Assert.Equal("GET", request.Method));
-    }
-
-    [Theory]
-    [InlineData("Following", true)]
-    [InlineData("Promoted", false)]
-    public async Task DoctorAndStatus_MirroredPrefix_CallTheClusterAStandbyUntilItIsPromoted(string state, bool isStandby)
-    {
-        // A time in the future keeps the mirror alive however long the test takes.
-        _cluster.Checkpoints = FakeCluster.CheckpointOf("p/", state, age: TimeSpan.FromHours(-1));
-
-        Shell.Ran doctor = await _cluster.RunAsync("doctor", "--strict"), status = await _cluster.RunAsync("status", "-o", "json");
-
-        Assert.Equal((0, 0), (doctor.Code, status.Code));
-        Assert.Equal(isStandby, doctor.Text.Contains("unpromoted standby for the prefix 'p/'"));
-        Assert.Equal(isStandby, status.Error.Contains("do not expire. To change that, run kvctl mirror promote --prefix p/"));
-        Assert.Equal(isStandby, status.Text.Contains("\"standby\":[{\"prefix\":\"p/\",\"state\":\"following\""));
     }
 
     [Theory]

@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Json;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Tests.Fakes;
@@ -30,9 +29,6 @@ internal sealed class FakeCluster : IDisposable
     /// <summary>The quota of the prefix <c>tenant/</c>.</summary>
     public PrefixQuotaInfo Quota { get; set; } = new(UsedBytes: 89, UsedKeys: 9, MaxBytes: 100, Prefix: "tenant/");
 
-    /// <summary>The response to the list of the mirrors' checkpoints.</summary>
-    public Reply Checkpoints { get; set; } = Reply.Json(200, """{"revision":7,"count":0,"items":[]}""");
-
     /// <summary>More fields for every status, each with a leading comma.</summary>
     public string UnknownFields { get; set; } = "";
 
@@ -43,22 +39,6 @@ internal sealed class FakeCluster : IDisposable
     /// <summary>Hourly backups, the last of which has this age.</summary>
     public static Reply BackupsOf(TimeSpan age, string more = "", string target = "s3://bucket/prod") =>
         Reply.Json(200, $$"""{"target":"{{target}}","intervalMs":3600000,"lastSuccess":"{{DateTime.UtcNow - age:O}}","backups":[]{{more}} }""");
-
-    /// <summary>A mirror's checkpoint, as the only key of a list.</summary>
-    public static Reply CheckpointOf(string prefix, string state, TimeSpan age = default, string more = "")
-    {
-        long probedAtMs = (DateTimeOffset.UtcNow - age).ToUnixTimeMilliseconds();
-        string checkpoint = $$"""{"format":2,"state":"{{state}}","owner":"a","probedAtMs":{{probedAtMs}},"ttls":[]{{more}} }""";
-        KvItem item = new()
-        {
-            Key = Encoding.UTF8.GetBytes("__mirror/" + prefix),
-            Value = Encoding.UTF8.GetBytes(checkpoint),
-            CreateRevision = 2,
-            ModRevision = 7,
-            Version = 1,
-        };
-        return Reply.Json(200, JsonSerializer.Serialize(new ListResponse(7, 1, Items: [item]), ApiJson.Default.ListResponse));
-    }
 
     public void Stop(int number) => _servers[number - 1].Dispose();
 
@@ -72,7 +52,6 @@ internal sealed class FakeCluster : IDisposable
         "/v1/status" => Reply.Json(200, JsonSerializer.Serialize(StatusOf(number), ApiJson.Default.NodeStatus)[..^1] + UnknownFields + "}"),
         "/v1/cluster" => Reply.Json(200, JsonSerializer.Serialize(Whole(Members()), ApiJson.Default.ClusterStatus)),
         "/v1/backups" => Backups(number),
-        "/v1/kv" => Checkpoints,
         "/v1/quotas" => Reply.Json(200, JsonSerializer.Serialize(new PrefixQuotaList(7, [Quota]), ApiJson.Default.PrefixQuotaList)),
         "/metrics" => Reply.Json(200, $"raftstore_raft_term 4\nraftstore_prefix_quota_used_bytes{{prefix=\"{Quota.Prefix}\"}} 89\n"),
         _ => Reply.Problem(403, "forbidden", outcome: null),

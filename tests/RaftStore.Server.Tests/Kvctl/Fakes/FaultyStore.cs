@@ -14,7 +14,7 @@ internal sealed class FaultyStore : IDisposable
     private readonly ScriptedServer _server;
     private readonly TaskCompletionSource _written = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _lock = new();
-    private readonly RecordedStore _store = new(() => 0);
+    private readonly RecordedStore _store = new();
     private readonly Func<int, bool> _lies;
     private readonly string _others;
     private int _reads;

@@ -39,9 +39,7 @@ public sealed class ImportInputTests
     [InlineData("", "- --prune --prefix a/", "has no keys, so --prune would delete the whole prefix")]
     [InlineData("{}", "- --prune --prefix a/ --format json", "has no keys")]
     [InlineData(Line + "{\"key\":\"Yg==\",\"value\":\"\"}", "- --prefix a/", "begin with --prefix, but 'b' does not")]
-    [InlineData(Line, "- --delete", "--delete works only with --from-etcd")]
     [InlineData(Line, "- --format yaml", "yaml")]
-    [InlineData("", "--from-etcd http://127.0.0.1:1 --dry-run", "--dry-run works only with a FILE")]
     public Task Import_DangerousOptions_SendsNothing(string file, string args, string message) => AssertRefusedAsync(file, args.Split(' '), message);
 
     [Fact]

@@ -43,7 +43,7 @@ public sealed class TlsFilesTests : IDisposable
             },
         });
 
-        Assert.Equal(isAccepted, await AcceptsAsync(TlsFiles.Read(("--cacert", "--cert", "--key"), ca, null, null)!, shown));
+        Assert.Equal(isAccepted, await AcceptsAsync(TlsFiles.Read("--cacert", ca)!, shown));
         Assert.Equal(isAccepted, await AcceptsAsync(ofClient, shown));
     }
 
