@@ -142,23 +142,3 @@ public sealed record FinalizeUpgradeRequest;
 /// <param name="RulesVersion">The rules version that the cluster uses now.</param>
 /// <param name="PreviousRulesVersion">The rules version that the cluster used before this request.</param>
 public sealed record FinalizeUpgradeResponse(int RulesVersion, int PreviousRulesVersion);
-
-/// <summary>The progress of the repair of a quarantined member.</summary>
-/// <param name="Stage">One of <c>waiting</c>, <c>receiving</c> (the leader's snapshot), <c>loading</c>, <c>lifting</c> (the quarantine) or <c>done</c>.</param>
-/// <param name="SnapshotIndex">The index of the last log entry in the leader's snapshot; 0 until a snapshot arrives. The snapshot index stays 0 if the operator
-/// chose a repair that keeps the member's own state.</param>
-/// <param name="ReceivedBytes">How many bytes of the leader's snapshot the member has received.</param>
-/// <param name="LengthBytes">The size of the snapshot; 0 while unknown.</param>
-/// <param name="Id">The member's id. The member's id and name are omitted when this object is part of a <c>NodeStatus</c>.</param>
-public sealed record RepairProgress(
-    string Stage,
-    long SnapshotIndex,
-    long ReceivedBytes,
-    long LengthBytes,
-    [property: JsonPropertyOrder(-1)] string? Id = null,
-    [property: JsonPropertyOrder(-1)] string? Name = null)
-{
-    /// <summary>True once the member serves clients again. False while the repair is still running in the background.</summary>
-    [JsonIgnore]
-    public bool IsDone => Stage == "done";
-}

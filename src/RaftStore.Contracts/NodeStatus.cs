@@ -26,7 +26,6 @@ namespace RaftStore.Contracts;
 /// <param name="Disk">Present only while the next snapshot does not fit on the disk.</param>
 /// <param name="Loading">Present only while the node loads a snapshot.</param>
 /// <param name="Divergence">Present only while the node is quarantined.</param>
-/// <param name="Repair">Present only while a quarantined node is being repaired.</param>
 /// <param name="StateHash">The state hash at the log index given by the <c>at</c> parameter; null if there is no hash yet. If the request has no <c>at</c>
 /// parameter, the node uses its applied index, rounded down to a multiple of 1,000.</param>
 /// <param name="Detail">What the starting node is doing or waiting for; absent once it has started.</param>
@@ -39,7 +38,7 @@ public sealed record NodeStatus(
     long? CompactedRevision = null, int? RulesVersion = null, int? MaxRulesVersion = null, long? Keys = null, long? Bytes = null, NodeQuota? Quota = null,
     long? UptimeMs = null, string? Version = null, bool? HasLogSpace = null, bool? HasMemory = null, DiskSpace? Disk = null,
     IReadOnlyList<CertificateInfo>? Certificates = null, MemoryUse? Memory = null, SyncLatency? SyncLatency = null,
-    LoadProgress? Loading = null, DivergenceInfo? Divergence = null, RepairProgress? Repair = null,
+    LoadProgress? Loading = null, DivergenceInfo? Divergence = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] NodeStateHash? StateHash = null,
     string? Detail = null, DateTime? Time = null, ConnectionUse? Connections = null, RaftTimeouts? Timeouts = null)
 {

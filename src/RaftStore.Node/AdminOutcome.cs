@@ -1,6 +1,6 @@
 namespace RaftStore.Node;
 
-/// <summary>The result of a membership change, a leadership transfer or a repair. The numbers are part of the wire format.</summary>
+/// <summary>The result of a membership change or a leadership transfer. The numbers are part of the wire format.</summary>
 public enum AdminResult
 {
     /// <summary>The change was made, and a majority has committed it.</summary>
@@ -51,23 +51,14 @@ public enum AdminResult
     /// <summary>The target did not take over within an election timeout, and the old leader still leads.</summary>
     TransferFailed = 15,
 
-    /// <summary>The member is not quarantined, so there is nothing to repair.</summary>
-    NotQuarantined = 16,
-
-    /// <summary>The repair is in progress; <see cref="AdminOutcome.Repair"/> has the progress.</summary>
-    Repairing = 17,
-
-    /// <summary>The member's state cannot be trusted, because it differs from the majority's state.</summary>
-    MajorityDiffers = 18,
-
     /// <summary>The learner has too little memory for the store, or a full disk.</summary>
-    TooSmall = 19,
+    TooSmall = 16,
 
     /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This result is never sent to another
     /// node.</summary>
-    NoLeader = 20,
+    NoLeader = 17,
 }
 
-/// <summary>The outcome of a membership change, a leadership transfer or a repair.</summary>
+/// <summary>The outcome of a membership change or a leadership transfer.</summary>
 /// <param name="Member">The affected member; for an added member, its new id.</param>
-public readonly record struct AdminOutcome(AdminResult Result, NodeId Member, RepairStatus Repair = default);
+public readonly record struct AdminOutcome(AdminResult Result, NodeId Member);

@@ -86,9 +86,6 @@ public sealed record NodeStatus
     /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
     public SnapshotLoadStatus? Loading { get; init; }
 
-    /// <summary>The progress of this node's repair.</summary>
-    public RepairStatus Repair { get; init; }
-
     /// <summary>Bytes of the log not applied yet. New proposals are refused while this value exceeds <see cref="RaftOptions.MaxUnappliedBytes"/>. The node does
     /// not publish a new status if only this value has changed. While there is a leader, the published value is at most one heartbeat old.</summary>
     public required long UnappliedBytes { get; init; }

@@ -79,15 +79,4 @@ public sealed class QuarantineMarker
 
         DurableFiles.Replace(_files, _directory, Name, text.WrittenSpan);
     }
-
-    /// <summary>Removes the marker, durably.</summary>
-    /// <exception cref="StorageIoException">The removal may not be durable, so the next start may still find the marker.</exception>
-    public void Remove()
-    {
-        if (_files.FileExists(Path))
-        {
-            _files.Delete(Path);
-            _files.SyncDirectory(_directory);
-        }
-    }
 }

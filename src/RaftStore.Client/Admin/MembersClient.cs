@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
 /// <summary>Changes the members and the leader of the cluster. Thread-safe.</summary>
-/// <remarks>Specify a member by its id or its name. All methods except <c>RepairAsync</c> wait until the change is complete. A refused call throws
+/// <remarks>Specify a member by its id or its name. All methods wait until the change is complete. A refused call throws
 /// <see cref="RaftStoreException"/> with status 404 or 409 and the reason, and changes nothing. The response has the member's id. The response also has a
 /// warning if the loss of one zone would now cost the cluster its quorum.</remarks>
 public sealed class MembersClient
@@ -62,18 +62,6 @@ public sealed class MembersClient
     public Task<MemberChangeResponse> ReplaceAsync(string member, string name, string peer, bool force = false, string? zone = null,
         CancellationToken cancellationToken = default)
         => AddAsync($"{Target(member)}/replace{Forced(force)}", new AddMemberRequest(name, peer, Zone: zone), cancellationToken);
-
-    /// <summary>Replaces a quarantined member's state with the leader's, and waits briefly for the repair to finish. The repair continues in the background;
-    /// call again to see its progress.</summary>
-    /// <param name="member">The member's id or name.</param>
-    /// <param name="trustState">True to keep the quarantined member's state instead of replacing it, unless a majority of the cluster disagrees with that
-    /// state.</param>
-    /// <param name="cancellationToken">Cancels the call, not the repair.</param>
-    public async Task<RepairProgress> RepairAsync(string member, bool trustState = false, CancellationToken cancellationToken = default)
-    {
-        ApiRequest call = ApiRequest.Write(HttpMethod.Post, $"{Target(member)}/repair" + (trustState ? "?trust=true" : ""));
-        return await _runner.RunAsync(call, ApiJson.Default.RepairProgress, cancellationToken).ConfigureAwait(false);
-    }
 
     /// <summary>Transfers leadership to another voter.</summary>
     /// <param name="to">The next leader; null for the most up-to-date voter.</param>

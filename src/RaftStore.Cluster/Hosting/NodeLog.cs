@@ -201,22 +201,13 @@ internal static partial class NodeLog
 
     [LoggerMessage(2311, LogLevel.Error,
         "This node's state differs from the others' at applied index {Index} ({OwnHash} here, {OtherHash} there; term {Term}, applied index "
-        + "{AppliedIndex}). It serves no requests and does not lead until it is repaired; a restart does not help. Copy its data directory, report this, "
-        + "then run kvctl member repair with its name")]
+        + "{AppliedIndex}). It serves no requests and does not lead; a restart does not help. Keep its data directory, report this, and replace it with "
+        + "kvctl member replace. See 'A node whose state differs' in docs/troubleshooting.md")]
     public static partial void Diverged(ILogger log, long index, string ownHash, string otherHash, long term, long appliedIndex);
 
     [LoggerMessage(2312, LogLevel.Error,
         "This node is still quarantined: at applied index {Index} its state differed from the others' ({OwnHash} here, {OtherHash} there; term {Term}, "
-        + "applied index {AppliedIndex}). It serves no requests and does not lead until it is repaired: run kvctl member repair with its name")]
+        + "applied index {AppliedIndex}). It serves no requests and does not lead. Replace it with kvctl member replace. "
+        + "See 'A node whose state differs' in docs/troubleshooting.md")]
     public static partial void StillDiverged(ILogger log, long index, string ownHash, string otherHash, long term, long appliedIndex);
-
-    [LoggerMessage(2313, LogLevel.Warning,
-        "Repair: {Stage}, snapshot up to index {SnapshotIndex}, {ReceivedBytes} of {LengthBytes} bytes (term {Term}, applied index {AppliedIndex})")]
-    public static partial void Repairing(ILogger log, RaftStore.Node.RepairStage stage, long snapshotIndex, long receivedBytes, long lengthBytes,
-        long term, long appliedIndex);
-
-    [LoggerMessage(2314, LogLevel.Warning,
-        "Repaired: this node serves requests again (term {Term}, applied index {AppliedIndex}, from a snapshot up to index {SnapshotIndex}; "
-        + "0 means that its own state was trusted)")]
-    public static partial void Repaired(ILogger log, long term, long appliedIndex, long snapshotIndex);
 }

@@ -196,14 +196,6 @@ internal sealed class StatusLogger
         {
             NodeLog.Diverged(_log, divergence.Index, divergence.OwnHash, divergence.OtherHash, now.Term, now.AppliedIndex);
         }
-        else if (now.Divergence is null && before.Divergence is not null)
-        {
-            NodeLog.Repaired(_log, now.Term, now.AppliedIndex, now.Repair.Index);
-        }
-        else if (now.Repair.Stage != before.Repair.Stage)
-        {
-            NodeLog.Repairing(_log, now.Repair.Stage, now.Repair.Index, now.Repair.ReceivedBytes, now.Repair.LengthBytes, now.Term, now.AppliedIndex);
-        }
     }
 
     private void NoteFiles(NodeStatus before, NodeStatus now)

@@ -27,7 +27,6 @@ internal static class AdminCodec
             MembershipAction { Change: MemberUpdate update } => record with { Update = ToRecord(update) },
             MembershipAction { Change: WantedVotersChange wanted } => record with { WantedVoters = (uint)wanted.Count },
             TransferAction transfer => record with { TransferTo = transfer.Target.Value },
-            RepairAction repair => record with { Repair = new MemberRepairRecord { Id = repair.Member.Value, Trusts = repair.Trusts } },
             _ => throw new NotSupportedException($"Unknown action {request.Action}."),
         };
     }
@@ -37,7 +36,6 @@ internal static class AdminCodec
         RequestId = response.Id,
         Result = response.Outcome is { } outcome ? (uint)outcome.Result : NotLeader,
         Member = response.Outcome?.Member.Value ?? 0,
-        Repair = response.Outcome is { Repair: var repair } && repair != default ? ToRecord(repair) : null,
     };
 
     /// <summary>Returns null if the bytes are malformed.</summary>
@@ -59,34 +57,10 @@ internal static class AdminCodec
             return new AdminResponse(envelope.From, envelope.To, envelope.Term, record.RequestId, Outcome: null);
         }
 
-        return record.Result <= (uint)AdminResult.TooSmall && TryRead(record.Repair, out RepairStatus repair)
-            ? new AdminResponse(envelope.From, envelope.To, envelope.Term, record.RequestId,
-                new AdminOutcome((AdminResult)record.Result, new NodeId(record.Member), repair))
+        return record.Result <= (uint)AdminResult.TooSmall
+            ? new AdminResponse(envelope.From, envelope.To, envelope.Term, record.RequestId, new AdminOutcome((AdminResult)record.Result, new(record.Member)))
             : null;
     }
-
-    private static bool TryRead(RepairStatusRecord? record, out RepairStatus repair)
-    {
-        repair = default;
-        if (record is null)
-        {
-            return true;
-        }
-
-        bool isValid = record.Stage <= (uint)RepairStage.Lifting && IsNumber(record.Index) && IsNumber(record.ReceivedBytes) && IsNumber(record.LengthBytes);
-        repair = isValid ? new RepairStatus((RepairStage)record.Stage, record.Index, record.ReceivedBytes, record.LengthBytes) : default;
-        return isValid;
-    }
-
-    private static bool IsNumber(long value) => value is >= 0 and <= FrameReader.MaxNumber;
-
-    private static RepairStatusRecord ToRecord(RepairStatus repair) => new()
-    {
-        Stage = (uint)repair.Stage,
-        Index = repair.Index,
-        ReceivedBytes = repair.ReceivedBytes,
-        LengthBytes = repair.LengthBytes,
-    };
 
     private static LearnerAdditionRecord ToRecord(LearnerAddition add) => new()
     {
@@ -139,7 +113,6 @@ internal static class AdminCodec
             update.Instance)
         { Name = update.Name, Placement = PlacementOf(update), MakesReadReplica = update.MakesReadReplica }),
         { WantedVoters: >= 1 and <= Configuration.MaxWantedVoters and uint count } => new MembershipAction(new WantedVotersChange((int)count)),
-        { Repair: { } repair } => new RepairAction(new NodeId(repair.Id), repair.Trusts),
         { TransferTo: { } target } => new TransferAction(new NodeId(target)),
         _ => null,
     };

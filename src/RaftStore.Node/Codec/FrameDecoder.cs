@@ -103,7 +103,6 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             FrameKind.ForwardResponse or FrameKind.ForwardQueryResponse => ForwardCodec.DecodeResponse(envelope, ref reader),
             FrameKind.ForwardStatusRequest => ForwardCodec.DecodeQuery(envelope, ref reader),
             FrameKind.StateHash => StateHashCodec.Decode(envelope, ref reader),
-            FrameKind.RepairSnapshotRequest => new RepairSnapshotRequest(from, to, term, reader.Number()),
             FrameKind.LeaseRequest => LeaseCodec.DecodeRequest(envelope, ref reader),
             FrameKind.LeaseResponse => LeaseCodec.DecodeResponse(envelope, ref reader),
             FrameKind.ClusterStatusRequest => DecodeStatusRequest(envelope, ref reader),

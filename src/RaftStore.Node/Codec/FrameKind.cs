@@ -27,7 +27,6 @@ internal enum FrameKind : byte
     AdminRequest = 50,
     AdminResponse = 51,
     StateHash = 52,
-    RepairSnapshotRequest = 53,
     LeaseRequest = 54,
     LeaseResponse = 55,
 }
@@ -43,7 +42,7 @@ internal static class FrameKinds
         >= FrameKind.PreVoteRequest and <= FrameKind.TimeoutNow => PeerChannel.Control,
         FrameKind.RoundTripProbe or FrameKind.RoundTripResponse => PeerChannel.Control,
         FrameKind.ClusterStatusRequest or FrameKind.ClusterStatusResponse or FrameKind.AdminRequest or FrameKind.AdminResponse or FrameKind.StateHash
-            or FrameKind.RepairSnapshotRequest or FrameKind.ForwardQueryResponse or FrameKind.LeaseRequest or FrameKind.LeaseResponse => PeerChannel.Control,
+            or FrameKind.ForwardQueryResponse or FrameKind.LeaseRequest or FrameKind.LeaseResponse => PeerChannel.Control,
         _ => null,
     };
 }

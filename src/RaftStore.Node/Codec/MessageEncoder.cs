@@ -32,7 +32,6 @@ internal static class MessageEncoder
             AdminResponse response => EncodeRecord(FrameKind.AdminResponse, envelope, AdminCodec.ToRecord(response)),
             ForwardStatusRequest query => ForwardCodec.Encode(envelope, query),
             StateHashReport report => StateHashCodec.Encode(envelope, report),
-            RepairSnapshotRequest request => EncodeNumbers(FrameKind.RepairSnapshotRequest, envelope, request.MinIndex),
             LeaseRequest request => LeaseCodec.Encode(envelope, request),
             LeaseResponse response => LeaseCodec.Encode(envelope, response),
             _ => throw new NotSupportedException($"Unknown message {message.GetType().Name}."),

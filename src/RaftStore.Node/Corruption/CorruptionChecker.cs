@@ -101,15 +101,6 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         CheckForDispute(report.State.Index, votes);
     }
 
-    /// <summary>Resets the checker after the node's state was replaced.</summary>
-    public void Forget()
-    {
-        _votes.Clear();
-        _disputed = -1;
-        _broadcastIndex = 0;
-        _appliedAtReport = 0;
-    }
-
     private static string? OwnAt(long index, KvStore store)
     {
         foreach (StateHash recorded in store.RecordedHashes)

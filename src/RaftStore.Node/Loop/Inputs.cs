@@ -29,7 +29,7 @@ internal sealed record ClusterStatusInput(TaskCompletionSource<ClusterView> Comp
 /// <summary>A local request to ask each member for the newest rules version that it supports.</summary>
 internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictionary<NodeId, RulesVersion>?> Completion);
 
-/// <summary>A local request for a membership change, a leadership transfer or a repair.</summary>
+/// <summary>A local request for a membership change or a leadership transfer.</summary>
 internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);
 
 /// <summary>A local request to ask the leader about leases, and optionally to renew them in its memory.</summary>

@@ -1,12 +1,11 @@
-using RaftStore.Node.Corruption;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Executes admin requests from this node and from other members. Membership changes and leadership transfers run on the leader; a repair runs on the
-/// member being repaired. If an earlier change is in progress, a new change is retried until its deadline. Event loop only.</summary>
-internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepair repair) : LoopComponent
+/// <summary>Executes admin requests on the leader, from this node and from other members. If an earlier change is in progress, a new change is retried until
+/// its deadline. Event loop only.</summary>
+internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc) : LoopComponent
 {
     /// <summary>The maximum number of admin tasks in progress. While this many tasks are in progress, requests from other members are refused. Admin requests
     /// are rare, so a low limit is enough.</summary>
@@ -18,9 +17,6 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     public override long DueMs => _tasks.Count > 0 ? NextTick : Never;
 
     public override void Register(InputRouter inputs) => inputs.Add<AdminRequest>(Handle);
-
-    /// <summary>True if this node is responsible for the action now.</summary>
-    public bool IsForThisNode(AdminAction action) => action is RepairAction repairing ? repairing.Member == context.Self : context.IsLeader;
 
     /// <summary>Executes an action as soon as possible. <paramref name="callback"/> receives the outcome, or null if nothing was done because this node no
     /// longer leads.</summary>
@@ -76,9 +72,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         }
     }
 
-    /// <summary>Handles another member's request. A repair runs only if this node is the member to be repaired. A membership change or a leadership transfer
-    /// runs only if this node is the leader of the request's term. A request from an earlier term is not executed, because the sender may already have resent
-    /// it to another leader.</summary>
+    /// <summary>Executes another member's request if this node is the leader of the request's term. A request from an earlier term is not executed, because
+    /// the sender may already have resent it to another leader.</summary>
     private void Handle(AdminRequest request)
     {
         if (!rpc.TryAccept(request))
@@ -93,7 +88,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
             return;
         }
 
-        bool isOurs = IsForThisNode(request.Action) && (request.Action is RepairAction || request.Term == context.Core.Term);
+        bool isOurs = context.IsLeader && request.Term == context.Core.Term;
         if (!isOurs || !context.Core.Knows(request.From) || _tasks.Count >= MaxTasks)
         {
             Respond(request, outcome: null);
@@ -106,22 +101,13 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     private void Respond(AdminRequest request, AdminOutcome? outcome)
         => rpc.Respond(new AdminResponse(context.Self, request.From, context.Core.Term, request.Id, outcome), remember: outcome is not null);
 
-    private AdminOutcome OutcomeAtDeadline(AdminTask task) => task.Stage switch
-    {
-        AdminStage.Waiting when !task.IsRepeated => new AdminOutcome(AdminResult.TimedOut, task.Member),
-        AdminStage.Repairing when repair.Status.Stage == RepairStage.Waiting && !context.Core.IsInContactWithLeader
-            => new AdminOutcome(AdminResult.TimedOut, task.Member),
-        AdminStage.Repairing => new AdminOutcome(AdminResult.Repairing, task.Member, repair.Status),
-        _ => new AdminOutcome(AdminResult.Unknown, task.Member),
-    };
+    private static AdminOutcome OutcomeAtDeadline(AdminTask task)
+        => new(task is { Stage: AdminStage.Waiting, IsRepeated: false } ? AdminResult.TimedOut : AdminResult.Unknown, task.Member);
 
     private void Begin(AdminTask task)
     {
         switch (task.Action)
         {
-            case RepairAction repairing:
-                HandleStart(task, repair.Begin(repairing.Trusts));
-                break;
             case var _ when !context.IsLeader || context.Core.Term != task.Term:
                 End(task, outcome: null);
                 break;
@@ -133,22 +119,6 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
                 break;
             default:
                 throw new NotSupportedException($"Unknown action {task.Action}.");
-        }
-    }
-
-    private void HandleStart(AdminTask task, AdminResult result)
-    {
-        switch (result)
-        {
-            case AdminResult.Repairing:
-                task.Stage = AdminStage.Repairing;
-                break;
-            case AdminResult.TimedOut:
-                RetryLater(task);
-                break;
-            default:
-                End(task, new AdminOutcome(result, task.Member));
-                break;
         }
     }
 
@@ -212,7 +182,6 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         AdminStage.Waiting => null,
         AdminStage.Changing => OutcomeOfChange(task),
         AdminStage.Transferring => OutcomeOfTransfer(task),
-        AdminStage.Repairing => context.Divergence is null ? new AdminOutcome(AdminResult.Done, task.Member, repair.Status) : null,
         _ => throw new NotSupportedException($"Unknown stage {task.Stage}."),
     };
 
@@ -267,7 +236,7 @@ internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadli
     public long NotBeforeMs { get; set; }
 
     /// <summary>The affected member.</summary>
-    public NodeId Member { get; set; } = action is RepairAction repair ? repair.Member : NodeId.None;
+    public NodeId Member { get; set; }
 
     /// <summary>The term in which this node must lead to execute the action.</summary>
     public required long Term { get; init; }
@@ -286,9 +255,6 @@ internal enum AdminStage
 
     /// <summary>This leader is transferring leadership.</summary>
     Transferring,
-
-    /// <summary>This node's state is being repaired.</summary>
-    Repairing,
 }
 
 /// <summary>Translates the core's refusals into results for callers.</summary>

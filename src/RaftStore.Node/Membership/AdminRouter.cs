@@ -3,8 +3,8 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or to the member under repair. A
-/// request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
+/// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node leads, otherwise to the leader. A request that has to wait for a leader is
+/// retried until its deadline. Event loop only.</summary>
 /// <remarks> If the leader is lost, the change is retried with the next leader. Retrying is safe because a request is valid for only one term. Once the new
 /// leader commits its first entry, no further entry of an earlier term can commit. A change cannot take effect twice, because the retry starts only after the
 /// first attempt's outcome is final. </remarks>
@@ -50,9 +50,8 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
             {
                 End(pending, NotStarted(pending));
             }
-            else if (leaderless.HasExpired && !pending.IsRepeated && pending.Action is not RepairAction)
+            else if (leaderless.HasExpired && !pending.IsRepeated)
             {
-                // A repair request does not fail here for lack of a leader: the quarantined member decides whether its repair can proceed.
                 End(pending, new AdminOutcome(AdminResult.NoLeader, pending.Member));
             }
         }
@@ -112,25 +111,21 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
     {
         RaftNode core = context.Core;
         pending.Term = core.Term;
-        if (executor.IsForThisNode(pending.Action))
+        if (context.IsLeader)
         {
             pending.IsInProgress = true;
             executor.Begin(pending.Action, pending.IsRepeated, pending.DeadlineMs, outcome => HandleOutcome(pending, outcome));
         }
-        else if (pending.Action is RepairAction repair)
-        {
-            // Give the member only part of the remaining time, so that its report on the repair arrives before the caller's deadline.
-            Send(pending, repair.Member, (pending.DeadlineMs - context.NowMs) * 3 / 4);
-        }
         else if (!core.Leader.IsNone && core.Term > pending.LostTerm)
         {
-            Send(pending, core.Leader, pending.DeadlineMs - context.NowMs);
+            SendToLeader(pending);
         }
     }
 
-    private void Send(PendingAdminRequest pending, NodeId member, long timeoutMs)
+    private void SendToLeader(PendingAdminRequest pending)
     {
-        AdminRequest request = new(context.Self, member, context.Core.Term, context.Ids.Next(), timeoutMs, pending.IsRepeated, pending.Action);
+        long timeoutMs = pending.DeadlineMs - context.NowMs;
+        AdminRequest request = new(context.Self, context.Core.Leader, context.Core.Term, context.Ids.Next(), timeoutMs, pending.IsRepeated, pending.Action);
         AdminOutcome unknown = new(AdminResult.Unknown, pending.Member);
         if (rpc.TrySend<AdminResponse>(request, pending.DeadlineMs, response => HandleOutcome(pending, response is null ? unknown : response.Outcome)))
         {
@@ -189,7 +184,7 @@ internal sealed class PendingAdminRequest(AdminInput input)
     public TaskCompletionSource<AdminOutcome> Completion { get; } = input.Completion;
 
     /// <summary>The affected member, if known.</summary>
-    public NodeId Member { get; set; } = input.Action is RepairAction repair ? repair.Member : NodeId.None;
+    public NodeId Member { get; set; }
 
     /// <summary>True while a node is executing the request.</summary>
     public bool IsInProgress { get; set; }

@@ -1,16 +1,13 @@
 namespace RaftStore.Node.Messages;
 
-/// <summary>A membership change, a leadership transfer or a repair.</summary>
+/// <summary>A membership change or a leadership transfer.</summary>
 internal abstract record AdminAction;
 
 internal sealed record MembershipAction(MembershipChange Change) : AdminAction;
 
 internal sealed record TransferAction(NodeId Target) : AdminAction;
 
-/// <summary>Repairs the state of a quarantined member. The member itself executes the repair, not the leader.</summary>
-internal sealed record RepairAction(NodeId Member, bool Trusts) : AdminAction;
-
-/// <summary>Asks the leader of the given term to execute an action. A repair request goes to the quarantined member instead.</summary>
+/// <summary>Asks the leader of the given term to execute an action.</summary>
 /// <param name="TimeoutMs">How long the sender waits for the response, in milliseconds.</param>
 /// <param name="IsRepeated">True if the request is a retry, and the leader of an earlier term may have executed it.</param>
 internal sealed record AdminRequest(NodeId From, NodeId To, long Term, ulong Id, long TimeoutMs, bool IsRepeated, AdminAction Action)

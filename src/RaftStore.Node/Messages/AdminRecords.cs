@@ -3,7 +3,7 @@ using ProtoBuf;
 
 namespace RaftStore.Node.Messages;
 
-/// <summary>Asks the leader of the sender's term to change the cluster, or asks a member to repair itself. Exactly one action is set.</summary>
+/// <summary>Asks the leader of the sender's term to change the cluster. Exactly one action is set.</summary>
 [ProtoContract]
 public sealed record AdminRequestRecord
 {
@@ -38,10 +38,6 @@ public sealed record AdminRequestRecord
     /// <summary>True if the request is a retry, and the leader of an earlier term may have executed it.</summary>
     [ProtoMember(8)]
     public bool IsRepeated { get; init; }
-
-    /// <summary>Repair a member's state.</summary>
-    [ProtoMember(9)]
-    public MemberRepairRecord? Repair { get; init; }
 
     /// <summary>Promote the learner even if it has too little memory for the store.</summary>
     [ProtoMember(10)]
@@ -151,19 +147,6 @@ public sealed record MemberUpdateRecord
     public bool MakesReadReplica { get; init; }
 }
 
-/// <summary>The member to repair.</summary>
-[ProtoContract]
-public sealed record MemberRepairRecord
-{
-    /// <summary>The member's node id.</summary>
-    [ProtoMember(1)]
-    public uint Id { get; init; }
-
-    /// <summary>True to keep the member's state instead of copying the leader's.</summary>
-    [ProtoMember(2)]
-    public bool Trusts { get; init; }
-}
-
 /// <summary>The response to an <see cref="AdminRequestRecord"/>.</summary>
 [ProtoContract]
 public sealed record AdminResponseRecord
@@ -179,29 +162,4 @@ public sealed record AdminResponseRecord
     /// <summary>The id of the affected member.</summary>
     [ProtoMember(3)]
     public uint Member { get; init; }
-
-    /// <summary>The progress of the repair, if the request was for a repair.</summary>
-    [ProtoMember(4)]
-    public RepairStatusRecord? Repair { get; init; }
-}
-
-/// <summary>The progress of a repair.</summary>
-[ProtoContract]
-public sealed record RepairStatusRecord
-{
-    /// <summary>The numeric value of a <see cref="RepairStage"/>.</summary>
-    [ProtoMember(1)]
-    public uint Stage { get; init; }
-
-    /// <summary>The last index of the most recent incoming snapshot; 0 if no snapshot has arrived yet.</summary>
-    [ProtoMember(2)]
-    public long Index { get; init; }
-
-    /// <summary>Bytes of the snapshot received so far.</summary>
-    [ProtoMember(3)]
-    public long ReceivedBytes { get; init; }
-
-    /// <summary>The snapshot's length in bytes; 0 if unknown.</summary>
-    [ProtoMember(4)]
-    public long LengthBytes { get; init; }
 }

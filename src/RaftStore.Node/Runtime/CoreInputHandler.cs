@@ -1,16 +1,24 @@
 using RaftStore.Node.Loop;
+using RaftStore.Node.Snapshots;
 
 namespace RaftStore.Node.Runtime;
 
 /// <summary>Passes clock ticks and completed log writes to the Raft core. Messages that need disk space also pass through this handler, which checks the free
 /// space first. All other messages reach the core directly from <see cref="InputRouter"/>. Event loop only.</summary>
-internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMessages held) : LoopComponent
+internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMessages held, SnapshotScheduler snapshots) : LoopComponent
 {
     private readonly RaftNode _core = context.Core;
 
     /// <summary>True if this follower has too many unapplied entries, and can apply some of them now. A follower whose unapplied entries are all uncommitted
     /// must keep accepting entries, or it could stall forever.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
+
+    /// <summary>A quarantined node takes no snapshot, so it cannot shorten its log. Once a snapshot is overdue, it reports its log as full, and a leader that
+    /// needs this node refuses puts.</summary>
+    private bool IsQuarantinedLogFull => context.Divergence is not null && snapshots.IsLogLong(2);
+
+    /// <summary>The space between full and this limit is for the entries that such a leader still needs, such as a change of members.</summary>
+    private bool IsQuarantinedLogAtLimit => context.Divergence is not null && snapshots.IsLogLong(3);
 
     public override long DueMs => _core.UnappliedBytes > 0 ? NextTick : _core.DueMs;
 
@@ -31,7 +39,7 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     public override void Tick()
     {
         log.RefreshSpace();
-        _core.Capacity = new Capacity(log.HasSpace, !context.IsLowOnMemory);
+        _core.Capacity = new Capacity(log.HasSpace && !IsQuarantinedLogFull, !context.IsLowOnMemory);
         _core.Tick(context.NowMs);
     }
 
@@ -43,10 +51,10 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
             return;
         }
 
-        int count = HasTooMuchToApply ? 0 : log.CountThatFits(append.Batches);
+        int count = HasTooMuchToApply || IsQuarantinedLogAtLimit ? 0 : log.CountThatFits(append.Batches);
         if (count == 0)
         {
-            // Drop the new entries, because the disk is full or too many entries are waiting to be applied. The remaining disk space is reserved for recording
+            // Drop the new entries, because the log is full or too many entries are waiting to be applied. The remaining disk space is reserved for recording
             // this node's votes. The leader keeps probing.
             context.Counters.AppendsDropped++;
             return;

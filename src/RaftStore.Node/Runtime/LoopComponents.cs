@@ -41,9 +41,7 @@ internal sealed class LoopComponents
         SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.InitialMembers, start.LastIndexOfOldKeys);
         SnapshotDispatcher dispatcher = new(context, Applier, _log, retention, snapshots, workers.Snapshots);
         SnapshotInstaller installer = new(context, Applier, retention, snapshots, workers.Snapshots);
-        CorruptionChecker checker = new(context, Applier);
-        StateRepair repair = new(context, checker, (snapshots, installer), workers.Snapshots, start.Quarantine.Read());
-        AdminExecutor admin = new(context, _rpc, repair);
+        AdminExecutor admin = new(context, _rpc);
         ClusterStatusHandler status = new(context, _rpc, Applier);
         MemberPoller poller = new(context, _rpc, status.Report);
         poller.Reported += dispatcher.ShrinkReadReplica;
@@ -56,7 +54,7 @@ internal sealed class LoopComponents
         InOrder =
         [
             new LostFilesMonitor(context, start.Log.Files),
-            new CoreInputHandler(context, _log, _held),
+            new CoreInputHandler(context, _log, _held, snapshots),
             LeaderClock,
             leaderless,
             dispatcher,
@@ -79,15 +77,15 @@ internal sealed class LoopComponents
             new RulesVersionPoller(context, _rpc),
             quota,
             poller,
-            checker,
+            new CorruptionChecker(context, Applier),
             Reads,
-            repair,
+            new QuarantineRecorder(context, workers.Snapshots, start.Quarantine.Read()),
             new Checkpointer(context, Applier, start.Log),
             new WaiterDeadlines(context, _writes, Reads),
         ];
 
         Ready = new ReadyHandler(context, _log, _held, LeaderClock, Reads, (dispatcher, installer), workers.LogFetch);
-        StatusPublisher = new StatusPublisher(context, _log, repair, snapshots);
+        StatusPublisher = new StatusPublisher(context, _log, snapshots);
     }
 
     /// <summary>All components, in the order in which an iteration calls each method.</summary>

@@ -195,14 +195,6 @@ public sealed class Replica
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => SubmitAdminAction(new TransferAction(target), deadlineMs);
 
-    /// <summary>Repairs the state of a quarantined member. Completes when the member serves requests again. If <paramref name="deadlineMs"/> passes first,
-    /// returns the current progress. The repair continues in the background after the deadline; call this method again for an update.</summary>
-    /// <param name="member">The member to repair.</param>
-    /// <param name="trusts">True to keep the member's state instead of copying the leader's. The request to keep the state is refused if a majority of the
-    /// members agree on a different state.</param>
-    /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
-    public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairAction(member, trusts), deadlineMs);
-
     /// <summary>Decodes and validates a complete frame on the calling thread, and queues it. The node takes ownership of the frame's memory. Calls for one
     /// connection must not overlap.</summary>
     /// <returns>The error, or null if the frame is valid. After an error, the connection must be closed.</returns>

@@ -1,4 +1,3 @@
-using RaftStore.Node.Corruption;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Snapshots;
 
@@ -13,7 +12,6 @@ internal sealed class StatusPublisher
 
     private readonly LoopContext _context;
     private readonly LogState _log;
-    private readonly StateRepair _repair;
     private readonly SnapshotScheduler _snapshots;
     private volatile NodeStatus _status;
     private NodeId _leader;
@@ -22,11 +20,10 @@ internal sealed class StatusPublisher
     private TransferAttempt? _lastTransfer;
     private ImmutableDictionary<StepDownReason, long> _transfers = ImmutableDictionary<StepDownReason, long>.Empty;
 
-    public StatusPublisher(LoopContext context, LogState log, StateRepair repair, SnapshotScheduler snapshots)
+    public StatusPublisher(LoopContext context, LogState log, SnapshotScheduler snapshots)
     {
         _context = context;
         _log = log;
-        _repair = repair;
         _snapshots = snapshots;
         Changes = new ChangeSignal(context.Options.Time);
         _status = Make();
@@ -61,8 +58,7 @@ internal sealed class StatusPublisher
             && ReferenceEquals(old.LostFiles, _context.LostFiles) && ReferenceEquals(old.RepairedFiles, _context.RepairedFiles)
             && old.HasDiskAlarm == HasDiskAlarm() && old.DiskCompactedRevision == _context.DiskCompactedRevision
             && old.HasMemory != _context.IsLowOnMemory
-            && old.SmallMembers == _context.SmallMembers
-            && old.Repair == _repair.Status;
+            && old.SmallMembers == _context.SmallMembers;
         if (!hasSameState || !hasSameProgress)
         {
             _status = Make();
@@ -120,7 +116,6 @@ internal sealed class StatusPublisher
             DamagedLog = _context.DamagedLog,
             LostFiles = _context.LostFiles,
             RepairedFiles = _context.RepairedFiles,
-            Repair = _repair.Status,
         };
     }
 

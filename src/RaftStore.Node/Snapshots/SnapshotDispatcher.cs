@@ -15,7 +15,6 @@ internal sealed class SnapshotDispatcher(
 
     public override void Register(InputRouter inputs)
     {
-        inputs.Add<RepairSnapshotRequest>(Handle);
         inputs.Add<InstallSnapshotResponse>(Handle);
         inputs.Add<PeerConnectionChange>(Handle);
         inputs.Add<ChunkReadyEvent>(Handle);
@@ -45,20 +44,9 @@ internal sealed class SnapshotDispatcher(
 
         // The state must also be smaller than the replica's own. Otherwise a replica that lacks memory for another reason would get snapshots without end.
         long fittingBytes = Math.Min(report.MemoryQuotaBytes, report.UsedBytes) / 8 * 7;
-        if (applier.Store?.Current.UsedBytes < fittingBytes && scheduler.CanProvide(applier.Last.Index))
+        if (applier.Store?.Current.UsedBytes < fittingBytes && scheduler.CanProvideCurrent)
         {
             Send(report.From, applier.Last.Index);
-        }
-    }
-
-    /// <summary>Handles a member's request for this leader's state. The member repeats its request if no chunk arrives. A repeated request does not restart the
-    /// transfer: sending resumes after the bytes that the member already has.</summary>
-    private void Handle(RepairSnapshotRequest request)
-    {
-        bool isForThisLeader = context.IsLeader && request.Term == context.Core.Term && context.Core.Configuration.IsMember(request.From);
-        if (isForThisLeader && scheduler.CanProvide(request.MinIndex))
-        {
-            Send(request.From, request.MinIndex);
         }
     }
 

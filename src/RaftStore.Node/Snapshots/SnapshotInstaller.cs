@@ -11,13 +11,10 @@ internal sealed class SnapshotInstaller(
     SnapshotScheduler scheduler,
     SnapshotWorker worker) : LoopComponent
 {
-    /// <summary>The lowest index at which a received snapshot is useful. The snapshot must not be older than this node's applied state or newest
-    /// snapshot.</summary>
-    public long MinIndex => Math.Max(applier.StartedIndex, scheduler.LatestIndex);
-
     public override void Register(InputRouter inputs)
     {
         inputs.Add<ReceiveProgressEvent>(Handle);
+        inputs.Add<SnapshotReceivedEvent>(Handle);
         inputs.Add<LoadProgressEvent>(progress => context.Loading = context.Loading! with { LoadedBytes = progress.DoneBytes });
         inputs.Add<SnapshotLoadedEvent>(Handle);
         inputs.Add<RefusedSnapshot>(Handle);
@@ -27,7 +24,7 @@ internal sealed class SnapshotInstaller(
     public void Handle(InstallSnapshot chunk) => worker.Enqueue(new StoreChunkJob(chunk));
 
     /// <summary>Handles a complete snapshot, which is checked and durable.</summary>
-    public void Handle(SnapshotReceivedEvent received)
+    private void Handle(SnapshotReceivedEvent received)
     {
         scheduler.RecordLatest(received.Metadata);
 
@@ -43,29 +40,12 @@ internal sealed class SnapshotInstaller(
         }
     }
 
-    /// <summary>Replaces this node's corrupt state with the leader's snapshot. The leader's snapshot is never older than the corrupt state. If this node has
-    /// already committed all of the snapshot's entries, the log stays unchanged.</summary>
-    public void Replace(SnapshotReceivedEvent received)
-    {
-        SnapshotMetadata snapshot = received.Metadata;
-        scheduler.RecordLatest(snapshot, replaces: true);
-        if (!context.Core.InstallSnapshot(snapshot))
-        {
-            context.Core.ReplaceState(snapshot);
-            if (received.Sender == context.Core.Leader)
-            {
-                Acknowledge(received.Sender, snapshot.LastIncluded, snapshot.LengthBytes);
-            }
-        }
-
-        Load(snapshot);
-    }
-
     private void Handle(ReceiveProgressEvent progress)
     {
         if (progress.Term == context.Core.Term)
         {
-            Acknowledge(progress.Sender, progress.LastIncluded, progress.NextOffsetBytes, progress.IsChecking);
+            InstallSnapshotResponse response = new(context.Self, progress.Sender, progress.Term, progress.LastIncluded, progress.NextOffsetBytes);
+            context.Outbox.Send(response with { IsChecking = progress.IsChecking });
         }
     }
 
@@ -91,7 +71,4 @@ internal sealed class SnapshotInstaller(
         context.StateChanged();
         worker.Enqueue(new LoadSnapshotJob(snapshot, applier.DropState(snapshot.LastIncluded.Index)));
     }
-
-    private void Acknowledge(NodeId sender, EntryId lastIncluded, long nextOffset, bool isChecking = false)
-        => context.Outbox.Send(new InstallSnapshotResponse(context.Self, sender, context.Core.Term, lastIncluded, nextOffset) { IsChecking = isChecking });
 }

@@ -25,22 +25,14 @@ internal sealed record CancelSendsJob;
 /// <summary>Stop sending all but the newest snapshot, to free disk space.</summary>
 internal sealed record CancelOldSendsJob;
 
-/// <summary>Store a received chunk. A chunk is stored only if the Raft core has accepted it, or if this node requested the snapshot to repair its
-/// state.</summary>
-/// <param name="Replaces">True if the received snapshot may replace a corrupt local snapshot at the same index.</param>
-internal sealed record StoreChunkJob(InstallSnapshot Chunk, bool Replaces = false);
+/// <summary>Store a received chunk, which the Raft core has accepted.</summary>
+internal sealed record StoreChunkJob(InstallSnapshot Chunk);
 
 /// <summary>Mark this node as quarantined.</summary>
 internal sealed record MarkQuarantineJob(QuarantineInfo Note);
 
-/// <summary>Remove this node's quarantine mark.</summary>
-internal sealed record UnmarkQuarantineJob;
-
-/// <summary>The quarantine mark is durable, or could not be written because the disk is full.</summary>
-internal sealed record QuarantineMarkedEvent(bool IsDurable);
-
-/// <summary>The quarantine mark has been removed, and the removal is durable.</summary>
-internal sealed record QuarantineUnmarkedEvent;
+/// <summary>The quarantine mark could not be written because the disk is full.</summary>
+internal sealed record QuarantineMarkFailedEvent;
 
 /// <summary>A snapshot is written and durable.</summary>
 internal sealed record SnapshotSavedEvent(SnapshotMetadata Metadata);

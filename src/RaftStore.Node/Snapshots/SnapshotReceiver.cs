@@ -11,7 +11,6 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
 {
     private InstallSnapshot? _checked;
     private IncrementalSnapshotReader? _reader;
-    private bool _replaces;
     private bool _isUndecided;
 
     /// <summary>True if a received snapshot can be checked now. A new snapshot is not checked until the event loop has decided whether to load the previous
@@ -19,9 +18,8 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
-    public void Handle(StoreChunkJob job)
+    public void Handle(InstallSnapshot chunk)
     {
-        InstallSnapshot chunk = job.Chunk;
         if (_checked is InstallSnapshot whole)
         {
             if (whole.Snapshot.LastIncluded == chunk.Snapshot.LastIncluded)
@@ -32,7 +30,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
             return;
         }
 
-        if (!job.Replaces && chunk.Snapshot.LastIncluded.Index <= store.Latest?.Metadata.LastIncluded.Index)
+        if (chunk.Snapshot.LastIncluded.Index <= store.Latest?.Metadata.LastIncluded.Index)
         {
             // The chunk belongs to a snapshot that is already complete. The sender gets its acknowledgement once the snapshot is installed.
             return;
@@ -55,7 +53,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
                 return;
             }
 
-            BeginChecking(chunk, job.Replaces);
+            BeginChecking(chunk);
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
@@ -73,7 +71,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
             {
                 _reader.Loader.Check();
                 EndChecking();
-                store.CompleteReceived(whole.Snapshot, _replaces);
+                store.CompleteReceived(whole.Snapshot);
                 _isUndecided = true;
                 inputs.AddEvent(new SnapshotReceivedEvent(whole.From, whole.Term, whole.Snapshot));
             }
@@ -92,7 +90,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     /// being loaded.</summary>
     public void Decided() => _isUndecided = false;
 
-    private void BeginChecking(InstallSnapshot last, bool replaces)
+    private void BeginChecking(InstallSnapshot last)
     {
         try
         {
@@ -105,7 +103,6 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
 
         _checked = last;
-        _replaces = replaces;
     }
 
     private void EndChecking()

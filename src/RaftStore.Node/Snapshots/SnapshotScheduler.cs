@@ -61,9 +61,12 @@ internal sealed class SnapshotScheduler(
     /// <summary>The last entry in the newest durable snapshot; 0 if there is none.</summary>
     public long LatestIndex { get; private set; } = latest?.Metadata.LastIncluded.Index ?? 0;
 
+    /// <summary>True if the newest snapshot has the applied state, or if <see cref="Provide"/> may take a new snapshot now.</summary>
+    public bool CanProvideCurrent => applier.Last.Index <= LatestIndex || context.NowMs >= _notBeforeMs;
+
     /// <summary>True if a snapshot is due: the log is long or slow to replay, the newest snapshot or the log is damaged, or the disk is nearly full. On a full
     /// disk, taking a snapshot after deletions frees the space of the log and the old snapshot.</summary>
-    public bool IsDue => (IsUrgent || IsLogLong(1) || IsSlowToReplay) && applier.Last.Index > LatestIndex && CanSave;
+    private bool IsDue => (IsUrgent || IsLogLong(1) || IsSlowToReplay) && applier.Last.Index > LatestIndex && CanSave;
 
     private bool CanSave => _saving is null && (context.NowMs >= _notBeforeMs || HasShrunk);
 
@@ -154,8 +157,8 @@ internal sealed class SnapshotScheduler(
         }
     }
 
-    /// <summary>True if <see cref="Provide"/> can use the existing snapshot, or can take a new snapshot now.</summary>
-    public bool CanProvide(long minIndex) => minIndex <= applier.Last.Index && (minIndex <= LatestIndex || context.NowMs >= _notBeforeMs);
+    /// <summary>True if the log is longer than this many times the length at which a snapshot becomes due.</summary>
+    public bool IsLogLong(int factor) => log.LengthBytes / factor > Math.Max(context.Options.SnapshotLogBytes, LatestStateBytes);
 
     /// <summary>Ensures that a snapshot covers the log at least up to <c>minIndex</c>.</summary>
     /// <returns>The last log index in the snapshot, whether the snapshot is finished or still in progress; null if no snapshot can be taken now.</returns>
@@ -180,18 +183,15 @@ internal sealed class SnapshotScheduler(
     }
 
     /// <summary>Records a snapshot that is durable under its final name.</summary>
-    /// <param name="replaces">True to treat this snapshot as the newest even if its index is not higher than the previous snapshot's.</param>
-    public void RecordLatest(SnapshotMetadata metadata, bool replaces = false)
+    public void RecordLatest(SnapshotMetadata metadata)
     {
-        if (replaces || metadata.LastIncluded.Index > LatestIndex)
+        if (metadata.LastIncluded.Index > LatestIndex)
         {
             LatestIndex = metadata.LastIncluded.Index;
             (_latestBytes, _savedStateBytes) = (metadata.LengthBytes, null);
             _isLatestDamaged = false;
         }
     }
-
-    private bool IsLogLong(int factor) => log.LengthBytes / factor > Math.Max(context.Options.SnapshotLogBytes, LatestStateBytes);
 
     private void Handle(SnapshotSavedEvent saved)
     {

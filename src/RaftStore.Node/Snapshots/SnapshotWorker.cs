@@ -219,7 +219,7 @@ public sealed class SnapshotWorker
                 _senders.Cancel();
                 break;
             case StoreChunkJob receive:
-                _receiver.Handle(receive);
+                _receiver.Handle(receive.Chunk);
                 break;
             case LoadSnapshotJob load:
                 _receiver.Decided();
@@ -229,27 +229,22 @@ public sealed class SnapshotWorker
                 _receiver.Decided();
                 break;
             case MarkQuarantineJob mark:
-                _inputs.AddEvent(new QuarantineMarkedEvent(TryMark(mark.Note)));
-                break;
-            case UnmarkQuarantineJob:
-                _quarantine.Remove();
-                _inputs.AddEvent(new QuarantineUnmarkedEvent());
+                Mark(mark.Note);
                 break;
             default:
                 throw new NotSupportedException($"Unknown job {job.GetType().Name}.");
         }
     }
 
-    private bool TryMark(QuarantineInfo note)
+    private void Mark(QuarantineInfo note)
     {
         try
         {
             _quarantine.Write(note);
-            return true;
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
-            return false;
+            _inputs.AddEvent(new QuarantineMarkFailedEvent());
         }
     }
 }

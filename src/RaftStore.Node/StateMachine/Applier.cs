@@ -85,10 +85,6 @@ internal sealed class Applier
     /// <summary>The cluster time of the last visible batch, in milliseconds.</summary>
     public long ClusterTimeMs { get; private set; }
 
-    /// <summary>The last index of the batch being applied, or of the last finished batch if none is in progress. A snapshot that replaces the state must cover
-    /// the log at least up to this index.</summary>
-    public long StartedIndex => _batch?.LastIndex ?? _done.Index;
-
     /// <summary>True if there is something to apply, or memory to reclaim.</summary>
     public bool HasWork => CanApply || (_batch is null && _store?.Reclaim(0, IsMemoryShort) == true);
 
@@ -169,12 +165,11 @@ internal sealed class Applier
         return dropped;
     }
 
-    /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state. If the dropped state was corrupt, a snapshot at the same
-    /// index is also allowed.</summary>
+    /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");
-        Invariant.Check(metadata.LastIncluded.Index >= StartedIndex, $"a snapshot of {metadata.LastIncluded} cannot replace the state at {StartedIndex}");
+        Invariant.Check(metadata.LastIncluded.Index > _done.Index, $"a snapshot of {metadata.LastIncluded} cannot replace the state at {_done}");
         Invariant.Check(store.Current.AppliedIndex == metadata.LastIncluded.Index,
             $"the snapshot of {metadata.LastIncluded} holds the state at {store.Current.AppliedIndex}");
         Use(store);

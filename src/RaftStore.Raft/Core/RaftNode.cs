@@ -238,21 +238,8 @@ public sealed partial class RaftNode
         Become(_role.Kind == RaftRole.Follower ? _role : new Follower(_state));
     }
 
-    /// <summary>Call this when the state machine is repaired. After this call, the node may campaign and lead again.</summary>
+    /// <summary>Call this when the node is fit to lead again. After this call, the node may campaign.</summary>
     public void AllowLeading() => _state.MayLead = true;
-
-    /// <summary>True if applying is paused, so that <see cref="NextToApply"/> returns null. The node keeps voting and replicating while it fetches a snapshot
-    /// to replace its state.</summary>
-    public bool IsApplyPaused
-    {
-        get => _state.IsApplyPaused;
-        set => _state.IsApplyPaused = value;
-    }
-
-    /// <summary>Replaces this node's applied state with a durable snapshot. This node must already have committed all of the snapshot's entries. The log is
-    /// unchanged. The caller must switch to the new state now, before it applies anything else.</summary>
-    /// <exception cref="RaftInvariantException">The snapshot's last index is below the applied index, above the commit index, or inside a batch.</exception>
-    public void ReplaceState(SnapshotMetadata snapshot) => _state.ReplaceState(snapshot.LastIncluded);
 
     /// <summary>Delivers the result of one of the <see cref="Ready.LogFetchRequests"/>.</summary>
     public void LogFetched(LogFetchResponse fetched) => (_role as Leader)?.LogFetched(fetched);

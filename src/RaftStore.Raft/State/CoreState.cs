@@ -133,9 +133,6 @@ internal sealed class CoreState
     /// <summary>Says whether a learner has enough memory for the store; the result is null while that is unknown.</summary>
     public Func<NodeId, bool?> CanHoldStore { get; set; } = static _ => true;
 
-    /// <summary>True to pause applying entries: <see cref="NextToApply"/> then returns null.</summary>
-    public bool IsApplyPaused { get; set; }
-
     /// <summary>The number of invalid messages that were dropped.</summary>
     public long DroppedMessages { get; set; }
 
@@ -210,7 +207,7 @@ internal sealed class CoreState
     /// <summary>The batch after the given entry, if it may be applied. Otherwise null.</summary>
     /// <remarks>A committed entry can be applied before it is durable here. A committed entry is on a majority of disks, so it survives even if this node
     /// crashes. This node still acknowledges only entries that are on its own disk.</remarks>
-    public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex && !IsApplyPaused ? Log[Log.PositionOf(afterIndex + 1)] : null;
+    public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex ? Log[Log.PositionOf(afterIndex + 1)] : null;
 
     /// <summary>Records that the disk has finished the given request and all earlier requests.</summary>
     public void Persisted(PersistToken token)
@@ -229,19 +226,6 @@ internal sealed class CoreState
         Log.Evict(Durability.DurableIndex, replicatedIndex);
         _configurations.AppliedTo(index);
         Staleness.Applied(index);
-    }
-
-    /// <summary>Replaces the applied state with a durable snapshot of the entries up to <paramref name="last"/>, which are all committed.</summary>
-    public void ReplaceState(EntryId last)
-    {
-        Invariant.Check(last.Index >= Log.AppliedIndex, $"the new state ends at {last}, before the applied entry {Log.AppliedIndex}");
-        Invariant.Check(last.Index <= CommitIndex, $"the new state ends at {last}, but only {CommitIndex} is committed");
-        Invariant.Check(Log.HoldsBoundary(last), $"the new state ends at {last}, which does not end a batch of this log");
-        Cover(last.Index);
-        if (last.Index > Log.AppliedIndex)
-        {
-            ApplyTo(last.Index);
-        }
     }
 
     /// <summary>Installs a snapshot, and discards the log entries that the snapshot covers.</summary>

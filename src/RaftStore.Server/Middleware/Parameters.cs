@@ -95,7 +95,6 @@ internal static class Parameters
     // The cluster.
     public static readonly Parameter<bool?> Redirect = Flag("redirect", "Asks for a 307 to the leader if another node leads.");
     public static readonly Parameter<bool?> Force = Flag("force", "Makes the change even if it endangers the quorum.");
-    public static readonly Parameter<bool?> Trust = Flag("trust", "Declares the member's own state correct, at once and without a leader.");
     public static readonly Parameter<long?> At =
         Number("at", "The log index whose state hash to report.", "must be an applied index, given once.", isSingle: true);
 

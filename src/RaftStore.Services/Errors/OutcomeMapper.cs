@@ -25,8 +25,7 @@ internal static class OutcomeMapper
     /// <summary>The error that a quarantined node returns instead of data.</summary>
     public static Problem Diverged()
         => new(ProblemType.Diverged,
-        "This node's state differs from that of the other members, so it serves no data. Ask another node. To repair this one, run kvctl member repair; "
-        + "its /v1/status says more.");
+        "This node's state differs from that of the other members, so it serves no data. Ask another node. Replace this one with kvctl member replace.");
 
     /// <summary>The error from a node that is loading a snapshot and has no state to serve.</summary>
     public static Problem Loading()
@@ -163,8 +162,8 @@ internal static class OutcomeMapper
             IsOfThisNode = true,
         },
         RefusalReason.DiskFull => new Problem(ProblemType.DiskFull,
-            "Too few members have disk space for a put. Free space on the disks that kvctl status shows as full. Or delete keys and compact, which "
-            + "ends undo.")
+            "Too few members have disk space for a put. Free space on the disks that kvctl status shows as full, and replace quarantined members. "
+            + "Or delete keys and compact, which ends undo.")
         {
             IsOfThisNode = true,
         },

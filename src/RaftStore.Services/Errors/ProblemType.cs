@@ -42,7 +42,6 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType MemberConflict = new("member-conflict", "The cluster's members do not allow this change", 409);
     public static readonly ProblemType MemberUnreachable = new("member-unreachable", "The member does not respond", 409);
     public static readonly ProblemType TimeInDoubt = new("time-in-doubt", "That time matches several revisions", 409);
-    public static readonly ProblemType NotQuarantined = new("not-quarantined", "The member is not quarantined", 409);
     public static readonly ProblemType HashNotRecorded = new("hash-not-recorded", "No state hash is recorded at that index", 404);
     public static readonly ProblemType MethodNotAllowed = new("method-not-allowed", "The method is not allowed here", 405);
     public static readonly ProblemType RequestTimeout = new("request-timeout", "The request arrived too slowly", 408);

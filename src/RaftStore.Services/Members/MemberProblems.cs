@@ -14,7 +14,7 @@ internal static class MemberProblems
         string who = members.Find(outcome.Member) is { } member ? $"{member.Name} (id {member.Id})" : $"the member with the id {outcome.Member}";
         return outcome.Result switch
         {
-            AdminResult.Done or AdminResult.Unchanged or AdminResult.Repairing => null,
+            AdminResult.Done or AdminResult.Unchanged => null,
             AdminResult.TimedOut => new Problem(ProblemType.NotProposed,
                 "No leader was found in time, or an earlier change did not finish in time. Try again."),
             AdminResult.NoLeader => OutcomeMapper.BeforeWrite(RefusalReason.NoLeader),
@@ -42,25 +42,7 @@ internal static class MemberProblems
                 "That member cannot lead now: it does not respond, or is too far behind (its disk may be full)."),
             AdminResult.TransferFailed => Conflict(
                 "The member did not take over within an election timeout. GET /v1/cluster shows who leads now."),
-            AdminResult.NotQuarantined => new Problem(ProblemType.NotQuarantined,
-                $"{who} needs no repair: it is not quarantined, and no difference from the other states is known."),
-            AdminResult.MajorityDiffers => Conflict(
-                $"The state of {who} differs from that of a majority: repair it without ?trust=true."),
             _ => throw new UnreachableException($"Unknown result {outcome.Result}."),
-        };
-    }
-
-    /// <summary>The error for a repair; null if the repair is done or still running.</summary>
-    public static Problem? OfRepair(AdminOutcome outcome, Configuration members)
-    {
-        string who = members.Find(outcome.Member)?.Name ?? $"the member with the id {outcome.Member}";
-        return outcome.Result switch
-        {
-            AdminResult.TimedOut => new Problem(ProblemType.NoLeader,
-                $"{who} did not respond, or knows no leader to copy the state from. Its own state is unchanged. Try again."),
-            AdminResult.Unknown => new Problem(ProblemType.Timeout, $"{who} has not responded yet. If the repair has begun, it continues. Ask again."),
-            AdminResult.Overloaded => new Problem(ProblemType.Overloaded, "Too many changes are waiting. Nothing was done. Try again."),
-            _ => Of(outcome, members),
         };
     }
 

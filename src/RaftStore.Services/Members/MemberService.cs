@@ -50,12 +50,9 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
 /// <param name="Warning">A message if the cluster can no longer survive the loss of some zone; otherwise null.</param>
 internal readonly record struct MemberChangeOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem, string? Warning = null);
 
-/// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
+/// <summary>Adds, moves, removes and promotes members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
 internal sealed class MemberService(MemberHost host, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>How long a request waits for a repair before it returns the progress instead. The wait is much shorter than a client's timeout.</summary>
-    private const int RepairWaitMs = 2000;
-
     private readonly MemberReachability _reachability = new(host);
 
     private Replica Replica => host.StartedReplica;
@@ -182,28 +179,6 @@ internal sealed class MemberService(MemberHost host, Authorizer permissions, Ser
         MemberChangeOutcome outcome = await ChangeAsync(call, new WantedVotersChange(count));
         call.Audit?.NoteAbout($"voters={count}");
         return outcome;
-    }
-
-    /// <summary>Repairs a quarantined member's state. A long repair continues in the background after this method returns.</summary>
-    /// <param name="trusts">True to accept the member's current state as correct. The member's state cannot be accepted as correct if a majority of the members
-    /// has a different state.</param>
-    public async ValueTask<MemberChangeOutcome> RepairAsync(ServiceCallContext call, NodeId id, bool trusts)
-    {
-        // Check permissions against this node's local state, because a quarantined node may be unable to catch up with the leader.
-        if (permissions.Check(call) is { } forbidden)
-        {
-            return new MemberChangeOutcome(default, Members, forbidden);
-        }
-
-        if (host.IsReadReplica && id != host.Id && Members.IsReadReplica(id))
-        {
-            return new MemberChangeOutcome(default, Members, MemberProblems.Conflict(
-                "Read replicas have no connections to each other. Send this request to a voter, or to that replica."));
-        }
-
-        AdminOutcome outcome = await Replica.RepairAsync(id, trusts, Math.Min(DeadlineOf(call), host.Clock.NowMs + RepairWaitMs));
-        Configuration members = Members;
-        return new MemberChangeOutcome(outcome, members, MemberProblems.OfRepair(outcome, members));
     }
 
     /// <summary>Transfers leadership.</summary>

@@ -211,9 +211,8 @@ public sealed class SnapshotStore
     /// <summary>Makes a received file durable under its final name. The caller must first read the file to the end with <see cref="OpenReceived"/>, and close
     /// the reader.</summary>
     /// <param name="metadata">The expected snapshot.</param>
-    /// <param name="replaces">True if the file replaces a corrupt snapshot that has the same last entry.</param>
     /// <exception cref="StorageIoException">The disk is full or failed. The received file is dropped.</exception>
-    public SnapshotFile CompleteReceived(SnapshotMetadata metadata, bool replaces = false)
+    public SnapshotFile CompleteReceived(SnapshotMetadata metadata)
     {
         SnapshotReceiver receiver = CompletedReceiver(metadata);
         Invariant.Check(receiver.IsVerified, $"snapshot {metadata.LastIncluded} was received but not verified");
@@ -222,7 +221,7 @@ public sealed class SnapshotStore
             receiver.DataSync();
             receiver.Dispose();
             _receiver = null;
-            return Publish(SnapshotReceiver.Name, metadata, replaces);
+            return Publish(SnapshotReceiver.Name, metadata);
         }
         catch
         {
@@ -277,12 +276,12 @@ public sealed class SnapshotStore
     }
 
     /// <summary>Gives a complete, synced file its final name, durably.</summary>
-    internal SnapshotFile Publish(string temporaryName, SnapshotMetadata metadata, bool replaces = false)
+    internal SnapshotFile Publish(string temporaryName, SnapshotMetadata metadata)
     {
         string name = SnapshotFormat.NameOf(metadata.LastIncluded);
         if (_snapshots.Find(existing => existing.FileName == name) is { } same)
         {
-            if (!replaces && !_damaged.Remove(name) && same.Key == _keys.Current)
+            if (!_damaged.Remove(name) && same.Key == _keys.Current)
             {
                 // Two snapshots with the same last entry have the same content. Keep the existing file, which may be open for sending.
                 Drop(temporaryName);

@@ -5,8 +5,6 @@ namespace RaftStore.Kvctl.Admin;
 
 internal sealed record MemberChangeOutput(string Id, string? Warning);
 
-internal sealed record MemberRepairOutput(string Member, long? SnapshotIndex);
-
 internal sealed record MemberListOutput(
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader,
     IReadOnlyList<ZoneStatus>? Zones, string? ZoneSummary, IEnumerable<MemberOutput> Members);
@@ -32,7 +30,6 @@ internal sealed record MemberStatusOutput(
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(MemberChangeOutput))]
-[JsonSerializable(typeof(MemberRepairOutput))]
 [JsonSerializable(typeof(MemberListOutput))]
 [JsonSerializable(typeof(StatusOutput))]
 internal sealed partial class AdminJson : JsonSerializerContext;

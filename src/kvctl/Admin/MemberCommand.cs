@@ -6,7 +6,7 @@ using RaftStore.Node.Recovery;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>kvctl member</c>: lists, adds, promotes, updates, removes, retains, replaces and repairs members.</summary>
+/// <summary><c>kvctl member</c>: lists, adds, promotes, updates, removes, retains and replaces members.</summary>
 internal static class MemberCommand
 {
     public static Command Create() =>
@@ -19,7 +19,6 @@ internal static class MemberCommand
             CreateRemove(),
             CreateRetain(),
             CreateReplace(),
-            MemberRepairCommand.Create(),
         };
 
     /// <summary><c>transfer NODE</c>.</summary>

@@ -148,9 +148,6 @@ internal static class Examples
         # Replace the dead n3 with an empty node of the same name
         kvctl member replace n3 --peer 10.0.0.3:7500
 
-        # Repair a quarantined member
-        kvctl member repair n2
-
         # Make n2 the leader
         kvctl transfer n2
 

@@ -113,7 +113,7 @@ public sealed class StalenessTrackerTests
         node.Elapse(100);
         node.Step(new HeartbeatResponse(N2, N1, 1, 1, 777, 1));
         Assert.Equal(0, node.Raft.StalenessMs(node.NowMs));
-        node.Raft.IsApplyPaused = true;
+        node.IsApplyPaused = true;
         node.Propose("a");
         node.Acknowledge(2, 2);
         node.Acknowledge(3, 2);
@@ -125,7 +125,7 @@ public sealed class StalenessTrackerTests
         Assert.InRange(node.Raft.StalenessMs(node.NowMs), -1, 200);
         Assert.NotEqual(0, node.Raft.StalenessMs(node.NowMs));
 
-        node.Raft.IsApplyPaused = false;
+        node.IsApplyPaused = false;
         node.Take();
         Assert.Equal(0, node.Raft.StalenessMs(node.NowMs));
     }

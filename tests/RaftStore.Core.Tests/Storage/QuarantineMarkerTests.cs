@@ -11,7 +11,7 @@ public sealed class QuarantineMarkerTests
     private static readonly QuarantineInfo Note = new(3000, "0102030405060708090a0b0c0d0e0f10", "1112131415161718191a1b1c1d1e1f20", HasMajority: false);
 
     [Fact]
-    public void Marker_Written_FoundUntilRemoved()
+    public void Marker_Written_IsFound()
     {
         ScriptedDisk disk = Formed();
         Assert.Null(MarkOf(disk).Read());
@@ -20,10 +20,6 @@ public sealed class QuarantineMarkerTests
         Assert.Equal(Note, MarkOf(disk).Read());
         MarkOf(disk).Write(Note with { Index = 4000, HasMajority = true });
         Assert.Equal(Note with { Index = 4000, HasMajority = true }, MarkOf(disk).Read());
-
-        MarkOf(disk).Remove();
-        MarkOf(disk).Remove();
-        Assert.Null(MarkOf(disk).Read());
     }
 
     [Theory]
@@ -58,9 +54,6 @@ public sealed class QuarantineMarkerTests
                     possible = [null, Note];
                     MarkOf(disk).Write(Note);
                     possible = [Note];
-                    possible = [Note, null];
-                    MarkOf(disk).Remove();
-                    possible = [null];
                 }
                 catch (CrashException)
                 {

@@ -10,9 +10,9 @@ namespace RaftStore.Server.Tests.Api;
 public sealed class DivergenceApiTests
 {
     [Fact]
-    public async Task Api_QuarantinedNode_RefusesWithReasonUntilRepaired()
+    public async Task Api_QuarantinedNode_RefusesWithReason()
     {
-        TestServer[] all = StartThree("30s");
+        TestServer[] all = StartThree();
         try
         {
             await Task.WhenAll(all.Select(server => server.BecomesReadyAsync()));
@@ -37,17 +37,10 @@ public sealed class DivergenceApiTests
                 Assert.Equal("2", await right.Client.GetStringAsync("/v1/kv/a"));
             }
 
-            await AssertRefusalsAsync(all[0], wrong);
-            JsonObject repaired = await RepairAsync(all[2], "n2");
-
-            Assert.Equal(("2", "n2", "done"), ((string?)repaired["id"], (string?)repaired["name"], (string?)repaired["stage"]));
-            Assert.True((long)repaired["snapshotIndex"]! > 0);
-            await wrong.BecomesReadyAsync();
-            Assert.Equal("2", await wrong.Client.GetStringAsync("/v1/kv/a"));
-            JsonObject status = await StatusAsync(wrong);
-            Assert.Equal(("running", null, null), ((string?)status["phase"], status["divergence"], status["repair"]));
-            Assert.Contains("{check=\"data_corruption\",impact=\"out-of-service\"} 0\n", await wrong.Client.GetStringAsync("/metrics"));
-            await ProblemAssert.IsAsync(ProblemType.NotQuarantined, await all[0].Client.PostAsync("/v1/cluster/members/n2/repair", null));
+            StringContent disarm = new("""{"action":"DEACTIVATE","alarm":"CORRUPT"}""");
+            HttpResponseMessage refusal = await wrong.Client.PostAsync("/v3/maintenance/alarm", disarm);
+            Assert.False(refusal.IsSuccessStatusCode);
+            Assert.Contains("kvctl member replace", await refusal.Content.ReadAsStringAsync());
         }
         finally
         {
@@ -58,43 +51,14 @@ public sealed class DivergenceApiTests
         }
     }
 
-    [Fact]
-    public async Task Repair_NoLeader_IsRefused()
-    {
-        TestServer[] all = StartThree("5s");
-        List<TestServer> left = [.. all];
-        try
-        {
-            await Task.WhenAll(all.Select(server => server.BecomesReadyAsync()));
-            await QuarantineAsync(all, all[1]);
-            foreach (TestServer right in (TestServer[])[all[0], all[2]])
-            {
-                left.Remove(right);
-                await right.DisposeAsync();
-            }
-
-            await Eventually.HoldsAsync(
-                "the lost leader is missed",
-                    async () => await ProblemNameAsync(await all[1].Client.PostAsync("/v1/cluster/members/n2/repair", null)) == ProblemType.NoLeader.Name);
-            Assert.Equal("quarantined", (string?)(await StatusAsync(all[1]))["phase"]);
-        }
-        finally
-        {
-            foreach (TestServer server in left)
-            {
-                await server.DisposeAsync();
-            }
-        }
-    }
-
-    private static TestServer[] StartThree(string requestTimeout)
+    private static TestServer[] StartThree()
     {
         int[] clientPorts = [Ports.Next(), Ports.Next(), Ports.Next()];
         int[] peerPorts = [Ports.Next(), Ports.Next(), Ports.Next()];
         string initialMembers = string.Join(',', Enumerable.Range(0, 3).Select(i => $"n{i + 1}=127.0.0.1:{peerPorts[i]}"));
         return [.. Enumerable.Range(0, 3).Select(i => TestServer.Start(
             ("name", $"n{i + 1}"), ("listen", $"http://127.0.0.1:{clientPorts[i]}"), ("peer-listen", $"127.0.0.1:{peerPorts[i]}"), ("cluster", initialMembers),
-            ("heartbeat-interval", "100ms"), ("election-timeout-min", "1s"), ("request-timeout", requestTimeout)))];
+            ("heartbeat-interval", "100ms"), ("election-timeout-min", "1s"), ("request-timeout", "30s")))];
     }
 
     private static async Task QuarantineAsync(TestServer[] all, TestServer wrong)
@@ -105,37 +69,6 @@ public sealed class DivergenceApiTests
         await Eventually.HoldsAsync("it is written again", async () => (await all[0].Client.PutAsync("/v1/kv/a", "2")).IsSuccessStatusCode);
         await Eventually.HoldsAsync("the wrong node is quarantined", async () => (string?)(await StatusAsync(wrong))["phase"] == "quarantined");
     }
-
-    private static async Task AssertRefusalsAsync(TestServer right, TestServer wrong)
-    {
-        await ProblemAssert.IsAsync(ProblemType.NotQuarantined, await wrong.Client.PostAsync("/v1/cluster/members/n1/repair", null));
-        await ProblemAssert.IsAsync(ProblemType.NotQuarantined, await right.Client.PostAsync("/v1/cluster/members/1/repair", null));
-        await ProblemAssert.IsAsync(ProblemType.MemberNotFound, await right.Client.PostAsync("/v1/cluster/members/n9/repair", null));
-        await ProblemAssert.IsAsync(ProblemType.MemberConflict, await right.Client.PostAsync("/v1/cluster/members/n2/repair?trust=true", null));
-        await ProblemAssert.IsAsync(ProblemType.InvalidParameter, await right.Client.PostAsync("/v1/cluster/members/n2/repair?trust=yes", null));
-        await ProblemAssert.IsAsync(ProblemType.InvalidParameter, await right.Client.PostAsync("/v1/cluster/members/n2/repair?nonsense=true", null));
-        await ProblemAssert.IsAsync(ProblemType.MethodNotAllowed, await right.Client.GetAsync("/v1/cluster/members/n2/repair"));
-        Assert.Equal("quarantined", (string?)(await StatusAsync(wrong))["phase"]);
-    }
-
-    /// <summary>Asks until the repair is done, as a client does.</summary>
-    private static async Task<JsonObject> RepairAsync(TestServer asked, string member)
-    {
-        JsonObject? done = null;
-        await Eventually.HoldsAsync(
-            $"{member} is repaired",
-            async () =>
-            {
-                HttpResponseMessage response = await asked.Client.PostAsync($"/v1/cluster/members/{member}/repair", null);
-                Assert.Contains((int)response.StatusCode, (int[])[200, 202, 504]);
-                done = await response.JsonAsync();
-                return (int)response.StatusCode == 200;
-            });
-        return done!;
-    }
-
-    private static async Task<string?> ProblemNameAsync(HttpResponseMessage response)
-        => ((string?)JsonNode.Parse(await response.Content.ReadAsStringAsync())!["type"])?[ProblemType.UrnPrefix.Length..];
 
     /// <summary>Corrupts a node's state as no entry could: adds a revision that no write made, which the next entry reveals.</summary>
     private static void Corrupt(TestServer server)

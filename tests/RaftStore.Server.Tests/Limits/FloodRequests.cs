@@ -37,7 +37,7 @@ internal static class FloodRequests
     [
         "/v1/increment", "/v1/txn", "/v1/revision", "/v1/leases", "/v1/leases/{lease}/keepalive", "/v1/sessions", "/v1/locks", "/v1/locks/{**name}",
         "/v1/compact", "/v1/revision/bump", "/v1/snapshot", "/v1/backups", "/v1/cluster/settings", "/v1/quotas", "/v1/cluster/members",
-        "/v1/cluster/members/{member}", "/v1/cluster/members/{member}/promote", "/v1/cluster/members/{member}/replace", "/v1/cluster/members/{member}/repair",
+        "/v1/cluster/members/{member}", "/v1/cluster/members/{member}/promote", "/v1/cluster/members/{member}/replace",
         "/v1/cluster/transfer", "/v1/cluster/finalize", "/v1/cluster", "/v1/status", "/v1/events", "/v1/traffic", "/v1/auth", "/v1/auth/enable",
         "/v1/auth/disable", "/v1/auth/login", "/v1/auth/users", "/v1/auth/users/{name}", "/v1/auth/roles", "/v1/auth/roles/{name}", "/v1/auth/tokens",
         "/v1/auth/tokens/{name}", "/v1/faults", "/", "/openapi.json", "/ui", "/ui/proxy/{member}/{**path}", "/livez", "/readyz", "/metrics", "/version",

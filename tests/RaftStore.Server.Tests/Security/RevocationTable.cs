@@ -34,7 +34,7 @@ internal static class RevocationTable
     [
         .. Each(LastCheck.OnArrival, "GET /v1/status", "GET /v1/cluster", "GET /v1/events", "GET /v1/traffic", "GET /v1/backups", "GET /metrics"),
         .. Each(LastCheck.OnArrival, "GET /openapi.json", "GET /v1/faults", "DELETE /v1/faults"),
-        .. Each(LastCheck.OnThisNode, "POST /v1/faults", "POST /v1/cluster/members/{member}/repair"),
+        .. Each(LastCheck.OnThisNode, "POST /v1/faults"),
         .. Each(LastCheck.OnThisNode, "GET /ui/proxy/{member}/{**path}", "POST /ui/proxy/{member}/{**path}", "DELETE /ui/proxy/{member}/{**path}"),
         .. Each(LastCheck.OnThisNode, "Defragment", "Downgrade", "Hash", "HashKV"),
         new("MoveLeader", """{"targetID":1}""", LastCheck.OnThisNode),

@@ -272,10 +272,8 @@ internal sealed class SimulatedClient(SimulatedWorld world, Workload workload, i
 
     private static string? ValueOf(KvItem? item) => item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
 
-    // A quarantined machine must not respond, unless the quarantine was lifted while the request was queued.
     private void CheckMayRespond(SimulatedRequest request)
-        => SimAssert.That(!_isQuarantined || _machine!.Replica!.Status.Divergence is null,
-        $"{_machine!.Id} serves a request ({request.Kind}) that arrived while it was quarantined");
+        => SimAssert.That(!_isQuarantined, $"{_machine!.Id} serves a request ({request.Kind}) that arrived while it was quarantined");
 
     private void NoteUnknown(SimulatedRequest request)
     {

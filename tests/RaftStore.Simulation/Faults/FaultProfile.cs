@@ -104,7 +104,7 @@ public sealed record FaultProfile
         int membershipMs = random.OneIn(4) ? 0 : (int)random.Between(200, 2_000);
         int diskLossMs = Sometimes(random, 2_000, 8_000);
 
-        // A quarantined machine needs a fixed membership, and enough others that can lead.
+        // A quarantined machine needs enough others that can lead, and no change of members but its own replacement.
         bool mayQuarantine = membershipMs == 0 && profile.Machines >= 3;
         RandomStream disks = new(seed, "fault profile of disks");
         RandomStream logs = new(seed, "fault profile of logs");

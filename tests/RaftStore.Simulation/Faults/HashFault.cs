@@ -6,13 +6,12 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Makes one machine believe that its state is corrupt, and then requests a repair. Every state hash that the machine receives is replaced by the same
-/// false hash. The fault does not change the machine's actual state, so all invariants still apply.</summary>
+/// <summary>Makes one machine believe that its state is corrupt, until an operator replaces it. Every state hash that the machine receives is replaced by the
+/// same false hash. The fault does not change the machine's actual state, so all invariants still apply.</summary>
 internal sealed class HashFault(SimulatedWorld world)
 {
     private readonly RandomStream _random = new(world.Seed, "deceiver");
     private SimulatedMachine? _victim;
-    private SimulatedRepairOperator? _repair;
 
     // Only these clients wait for a quarantine that begins after the other faults. And a lasting fault must be the only one.
     private bool MayOutlastFaults => world.Workload is not null && !world.Profile.HasLastingFaults;
@@ -20,15 +19,14 @@ internal sealed class HashFault(SimulatedWorld world)
     public void Start()
     {
         _victim = world.Machines[_random.Below(world.Profile.Machines)];
-        _repair = new SimulatedRepairOperator(world, world.Membership, _random, _victim, () => false);
         world.Tamper = Pass;
-        Again();
+        new QuarantineOperator(world).Start();
     }
 
     /// <summary>Returns the frame that the receiver gets, with a false state hash if the receiver is the victim.</summary>
     private byte[] Pass(SimulatedMachine receiver, NodeId from, PeerChannel channel, byte[] frame)
     {
-        bool isMeant = receiver == _victim && _repair is { IsQuarantined: false, IsOver: false } && (!world.IsHealed || MayOutlastFaults);
+        bool isMeant = receiver == _victim && (!world.IsHealed || MayOutlastFaults);
         if (!isMeant || new FrameDecoder(world.Cluster, receiver.Id).TryDecode(from, channel, frame, out Message? message) is not null
             || message is not StateHashReport report)
         {
@@ -40,13 +38,4 @@ internal sealed class HashFault(SimulatedWorld world)
         PeerFrame altered = StateHashCodec.Encode(new FrameEnvelope(world.Cluster, from, receiver.Id, report.Term), report with { State = other });
         return SimulatedNetwork.Flatten(altered);
     }
-
-    private void Again() => world.Events.After(_random.Between(100_000, 1_000_000), () =>
-    {
-        _repair!.Look();
-        if (!_repair.IsOver)
-        {
-            Again();
-        }
-    });
 }

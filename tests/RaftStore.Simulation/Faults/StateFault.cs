@@ -14,21 +14,18 @@ internal sealed class StateFault(SimulatedWorld world)
 
     private readonly InjectedCorruption _corruption = world.Invariants.Corruption;
     private readonly RandomStream _random = new(world.Seed, "state forger");
-    private readonly List<SimulatedRepairOperator> _repairs = [];
     private readonly SortedDictionary<int, long> _differsSinceUs = [];
 
     public void Start()
     {
         _corruption.Victim = world.Machines[_random.Below(world.Profile.Machines)];
-        _repairs.AddRange(world.Machines.Select(machine =>
-            new SimulatedRepairOperator(world, world.Membership, _random, machine, () => machine.Replica!.View is { } view && !_corruption.IsIn(view))));
+        new QuarantineOperator(world).Start();
         Corrupt();
         Again();
     }
 
     private void Again() => world.Events.After(_random.Between(100_000, 1_000_000), () =>
     {
-        _repairs.ForEach(repair => repair.Look());
         foreach (SimulatedMachine machine in world.Machines)
         {
             CheckFound(machine);

@@ -29,10 +29,6 @@ internal sealed class AdminOperation
     public static AdminOperation Transfer(SimulatedMachine machine, NodeId target, long timeoutMs, Action<AdminOutcome> ended)
         => new(machine, changesVoters: false, machine.Replica!.TransferLeadershipAsync(target, machine.NowMs + timeoutMs), ended);
 
-    /// <summary>Asks a running node to repair a member's state.</summary>
-    public static AdminOperation Repair(SimulatedMachine machine, NodeId member, bool trusts, long timeoutMs, Action<AdminOutcome> ended)
-        => new(machine, changesVoters: false, machine.Replica!.RepairAsync(member, trusts, machine.NowMs + timeoutMs), ended);
-
     /// <summary>Checks whether the given machine has responded to this operation.</summary>
     /// <returns>True if the operation has completed and its caller has been notified.</returns>
     public bool Poll(SimulatedMachine machine)

@@ -90,7 +90,6 @@ internal static class Endpoints
         Http("PATCH DELETE", "/v1/cluster/members/other", """{"peer":"127.0.0.1:1"}"""),
         Http("POST", "/v1/cluster/members/other/promote"),
         Http("POST", "/v1/cluster/members/other/replace", """{"name":"other","peer":"127.0.0.1:1"}"""),
-        Http("POST", "/v1/cluster/members/other/repair"),
         Http("POST", "/v1/cluster/transfer", """{"to":"n$n"}"""),
         Http("POST", "/v1/cluster/finalize", "{}"),
         Http("POST", "/v1/auth/enable"),

@@ -46,8 +46,8 @@ public sealed class HealthFaults(ILauncher launcher, HealthViews views)
         wrong.Start();
         await views.FailAsync(cluster, wrong);
 
-        await SucceedAsync(cluster, wrong, HttpMethod.Post, $"/v1/cluster/members/{wrong.Name}/repair");
-        await views.PassAsync(cluster, wrong);
+        wrong.Kill();
+        await views.PassAsync(cluster, await cluster.JoinAsync(wrong.Name, replaced: wrong));
     }
 
     private async Task DelayBootstrapAsync()

@@ -77,6 +77,11 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
             return ToResponse(Alarms.Of(node).Where(alarm => request.Alarm == AlarmType.None || request.Alarm == alarm));
         }
 
+        if (!isSet && request.Alarm == AlarmType.Corrupt && node.Status.Divergence is not null)
+        {
+            throw EtcdErrors.Precondition("the alarm CORRUPT cannot be disarmed, because this member's state differs; replace it with kvctl member replace");
+        }
+
         if (request.Alarm != AlarmType.Nospace || isSet == await IsReadOnlyAsync(call))
         {
             return ToResponse(isSet && request.Alarm == AlarmType.Nospace ? [request.Alarm] : []);

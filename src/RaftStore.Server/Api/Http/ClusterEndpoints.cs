@@ -193,8 +193,6 @@ internal sealed class ClusterEndpoints(
             SyncLatency = new(status.SyncLatency.P50Microseconds, status.SyncLatency.P99Microseconds, status.SyncLatency.MaxMicroseconds),
             Loading = status.Loading is { } loading ? new(loading.LastIncluded.Index, loading.LoadedBytes, loading.LengthBytes) : null,
             Divergence = status.Divergence is { } found ? new(found.Index, found.OwnHash, found.OtherHash, found.HasMajority) : null,
-            Repair = status is { Divergence: not null, Repair: { Stage: not RepairStage.None } repair }
-                ? new(StageName(repair.Stage), repair.Index, repair.ReceivedBytes, repair.LengthBytes) : null,
             StateHash = hash is { } recorded ? new(recorded.Index, recorded.Hash) : null,
             Time = DateTime.UtcNow,
             Connections = new(connections.Limiter.Count, connections.Limiter.Limit, connections.LimitedBy),
@@ -225,15 +223,5 @@ internal sealed class ClusterEndpoints(
         { Divergence: not null } => "quarantined",
         { Loading: not null } => "loading",
         _ => "running",
-    };
-
-    /// <summary>The name of a repair stage in status and repair responses.</summary>
-    public static string StageName(RepairStage stage) => stage switch
-    {
-        RepairStage.None or RepairStage.Waiting => "waiting",
-        RepairStage.Receiving => "receiving",
-        RepairStage.Loading => "loading",
-        RepairStage.Lifting => "lifting",
-        _ => throw new ArgumentOutOfRangeException(nameof(stage), stage, "Not a stage."),
     };
 }

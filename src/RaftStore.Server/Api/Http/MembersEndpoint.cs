@@ -5,7 +5,7 @@ using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>/v1/cluster/members</c> and <c>/v1/cluster/transfer</c>: changes and repairs members, and transfers leadership.</summary>
+/// <summary><c>/v1/cluster/members</c> and <c>/v1/cluster/transfer</c>: changes members, and transfers leadership.</summary>
 internal sealed class MembersEndpoint(NodeService host, MemberService members, BodyReader bodies, CommonHeaders common)
 {
     private const string MemberPrefix = "/v1/cluster/members/";
@@ -23,8 +23,6 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             .Describe<MemberChangeResponse>("Promote a learner to a voter", [Parameters.Force]);
         routes.MapPost("/v1/cluster/members/{member}/replace", ReplaceAsync)
             .Describe<AddMemberRequest, MemberChangeResponse>("Replace a member in one joint change", [Parameters.Force]);
-        routes.MapPost("/v1/cluster/members/{member}/repair", RepairAsync)
-            .Describe<Contracts.RepairProgress>("Repair a quarantined member", [Parameters.Trust]);
         routes.MapPost("/v1/cluster/transfer", TransferAsync).WithMetricName("transfer")
             .Describe<TransferLeadershipRequest, TransferLeadershipResponse>("Transfer leadership");
     }
@@ -57,28 +55,6 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     private async ValueTask<Problem?> PromoteAsync(HttpContext context, ApiRequest request) =>
         members.Find(MemberIn(request.Target), out NodeId id)
         ?? Respond(context, await members.PromoteAsync(request.Call, id, Parameters.Force.IsSet(request.Target)));
-
-    /// <summary>Repairs a member. Returns 200 once the member is serving again, or 202 with the progress if the repair is still running.</summary>
-    private async ValueTask<Problem?> RepairAsync(HttpContext context, ApiRequest request)
-    {
-        if (members.Find(MemberIn(request.Target), out NodeId id) is { } unknown)
-        {
-            return unknown;
-        }
-
-        MemberChangeOutcome outcome = await members.RepairAsync(request.Call, id, Parameters.Trust.IsSet(request.Target));
-        if (outcome.Problem is not null)
-        {
-            return outcome.Problem;
-        }
-
-        RepairStatus repair = outcome.Outcome.Repair;
-        bool isDone = outcome.Outcome.Result == AdminResult.Done;
-        context.Response.StatusCode = isDone ? StatusCodes.Status200OK : StatusCodes.Status202Accepted;
-        return common.WriteJson(context.Response, new RepairProgress(
-            isDone ? "done" : ClusterEndpoints.StageName(repair.Stage), repair.Index, repair.ReceivedBytes, repair.LengthBytes,
-            id.ToString(), outcome.Members.Find(id)?.Name));
-    }
 
     /// <summary>Handles <c>POST /v1/cluster/transfer</c>.</summary>
     private async ValueTask<Problem?> TransferAsync(HttpContext context, ApiRequest request)

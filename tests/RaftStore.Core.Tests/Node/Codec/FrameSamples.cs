@@ -52,7 +52,6 @@ internal static class FrameSamples
         yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), WantsResponse: true);
         yield return new RoundTripProbe(From, To, Term, 99);
         yield return new RoundTripResponse(From, To, Term, 99, new VoterHealthReport(true, 40, -1, 2, 10_000));
-        yield return new RepairSnapshotRequest(From, To, Term, 3000);
         yield return new AdminRequest(From, To, Term, 43, 5000, false,
             new MembershipAction(new LearnerAddition("n4", "h4:4", "http://c4", true, N2, 0x1122334455667788)));
         yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new LearnerPromotion(N4)));
@@ -60,10 +59,7 @@ internal static class FrameSamples
         yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new MemberUpdate(N4, null, "http://c5", 9)));
         yield return new AdminRequest(From, To, Term, 43, 5000, false, new TransferAction(NodeId.None));
         yield return new AdminRequest(From, To, Term, 43, 5000, true, new MembershipAction(new LearnerPromotion(N4)));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new RepairAction(N4, Trusts: true));
         yield return new AdminResponse(From, To, Term, 43, new AdminOutcome(AdminResult.NameOrAddressTaken, N2));
-        yield return new AdminResponse(From, To, Term, 43,
-            new AdminOutcome(AdminResult.Repairing, N2, new RepairStatus(RepairStage.Receiving, 7, 100, 4096)));
         yield return new AdminResponse(From, To, Term, 43, Outcome: null);
     }
 

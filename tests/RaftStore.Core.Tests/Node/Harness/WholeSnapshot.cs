@@ -1,6 +1,4 @@
-using RaftStore.Node.Codec;
 using RaftStore.Node.Snapshots;
-using RaftStore.Node.Tests.Codec;
 using RaftStore.Raft;
 using RaftStore.Raft.Protocol;
 using RaftStore.Storage.Files;
@@ -31,14 +29,5 @@ internal static class WholeSnapshot
         while (node.Replica.SnapshotWorker.RunOnce(cluster.NowMs))
         {
         }
-    }
-
-    /// <summary>Delivers it to a node's event loop.</summary>
-    public static void Deliver(InstallSnapshot snapshot, TestNode to)
-    {
-        FrameEnvelope envelope = new(TestCluster.ClusterId, snapshot.From, to.Id, snapshot.Term);
-        PeerFrame frame = SnapshotChunkCodec.Encode(envelope, SnapshotChunkCodec.EncodeMetadata(snapshot.Snapshot), 0, snapshot.Data.Length,
-            target => snapshot.Data.Span.CopyTo(target));
-        Assert.Null(to.Replica.Receive(snapshot.From, PeerChannel.Snapshot, FrameSamples.Bytes(frame)));
     }
 }

@@ -20,8 +20,6 @@ public sealed class ReadReplicaTests
         cluster.Run(5000);
 
         Assert.Null(voter.Status.Divergence);
-        cluster.Await(voter.Replica.RepairAsync(replicas[0].Id, trusts: false, cluster.NowMs + 10_000));
-        cluster.RunUntil(() => replicas[0].Replica.View?.Hash == voter.Replica.View!.Hash, "the replica is repaired");
     }
 
     [Theory]

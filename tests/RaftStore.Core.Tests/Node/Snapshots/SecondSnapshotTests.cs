@@ -81,8 +81,8 @@ public sealed class SecondSnapshotTests
         cluster.Heal();
         AssertCatchesUp(cluster, behind);
 
-        // Requested for a repair that has ended since.
-        WholeSnapshot.Receive(cluster, behind, new StoreChunkJob(WholeSnapshot.Of(cluster, cluster.Leader), Replaces: true));
+        // The node has all of its entries already.
+        WholeSnapshot.Receive(cluster, behind, new StoreChunkJob(WholeSnapshot.Of(cluster, cluster.Leader)));
         cluster.Run(100);
         cluster.Isolate(behind);
         NodeSnapshotTests.Fill(cluster, cluster.Leader, 200);

@@ -40,6 +40,9 @@ internal sealed class Driver
 
     public RaftNode Raft { get; }
 
+    /// <summary>True while the state machine applies nothing.</summary>
+    public bool IsApplyPaused { get; set; }
+
     public NodeId Id => Raft.Id;
 
     public long NowMs { get; private set; } = 10_000;
@@ -261,7 +264,7 @@ internal sealed class Driver
         while (true)
         {
             Ready ready = Raft.TakeReady();
-            List<EntryBatch> applied = Raft.ApplyAll();
+            List<EntryBatch> applied = IsApplyPaused ? [] : Raft.ApplyAll();
             if (ready.IsEmpty && applied.Count == 0)
             {
                 return;

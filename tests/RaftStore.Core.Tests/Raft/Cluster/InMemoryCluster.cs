@@ -231,7 +231,7 @@ internal sealed class InMemoryCluster
         while (member.Raft is { } raft)
         {
             Ready ready = raft.TakeReady();
-            List<EntryBatch> applied = raft.ApplyAll();
+            List<EntryBatch> applied = member.IsApplyPaused ? [] : raft.ApplyAll();
             if (ready.IsEmpty && applied.Count == 0)
             {
                 break;

@@ -21,6 +21,9 @@ internal sealed class TestMember(NodeId id, RaftOptions options, Configuration c
     /// <summary>The core; null while the process is down.</summary>
     public RaftNode? Raft { get; private set; }
 
+    /// <summary>True while the state machine applies nothing.</summary>
+    public bool IsApplyPaused { get; set; }
+
     public bool IsUp => Raft is not null;
 
     /// <summary>True once it has applied the entry that removes it: its process has ended permanently.</summary>

@@ -231,7 +231,7 @@ public sealed class LeadershipPolicyTests
             "quarantined" => () => preferred.Raft!.ForbidLeading(),
             "full" => () => preferred.Raft!.Capacity = new Capacity(InLog: false, InMemory: true),
             "disk hangs" => () => _cluster.HangingDisks.Add(preferred.Id),
-            "behind" => () => preferred.Raft!.IsApplyPaused = true,
+            "behind" => () => preferred.IsApplyPaused = true,
             _ => () => _cluster.Cut(preferred, _cluster[2]),
         };
         cause();

@@ -295,8 +295,9 @@ public sealed class SnapshotDamageTests
             try
             {
                 SnapshotStore store = Open(disk);
+                store.MarkDamaged(store.Latest!);
                 store.Receive(sent.Metadata, 0, file);
-                SnapshotStoreTests.Complete(store, sent.Metadata, replaces: true);
+                SnapshotStoreTests.Complete(store, sent.Metadata);
                 committed = true;
             }
             catch (CrashException)
@@ -312,7 +313,7 @@ public sealed class SnapshotDamageTests
     }
 
     [Fact]
-    public void CompleteReceived_ExistingSnapshot_ReplacedOnlyOnRequest()
+    public void CompleteReceived_ExistingSnapshot_ReplacedOnlyIfDamaged()
     {
         ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(5000, 2), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
@@ -325,8 +326,9 @@ public sealed class SnapshotDamageTests
         Assert.Equal(SnapshotStoreTests.Content(5000, 1), SnapshotStoreTests.Read(store, store.Latest!));
 
         // The old one was being sent. The transfer must not continue, because its name now means the new one.
+        store.MarkDamaged(old);
         store.Receive(sent.Metadata, 0, file);
-        SnapshotStoreTests.Complete(store, sent.Metadata, replaces: true);
+        SnapshotStoreTests.Complete(store, sent.Metadata);
         Assert.Equal(SnapshotStoreTests.Content(5000, 2), SnapshotStoreTests.Read(store, store.Latest!));
         byte[] raw = new byte[file.Length];
         Assert.Equal(file.Length, store.ReadRaw(store.Latest!, 0, raw));

@@ -31,7 +31,7 @@ public sealed class SnapshotStoreTests
     }
 
     /// <summary>Verifies and completes a received snapshot, as a node does.</summary>
-    internal static SnapshotFile Complete(SnapshotStore store, SnapshotMetadata metadata, bool replaces = false)
+    internal static SnapshotFile Complete(SnapshotStore store, SnapshotMetadata metadata)
     {
         try
         {
@@ -47,7 +47,7 @@ public sealed class SnapshotStoreTests
             throw;
         }
 
-        return store.CompleteReceived(metadata, replaces);
+        return store.CompleteReceived(metadata);
     }
 
     internal static byte[] Read(SnapshotStore store, SnapshotFile snapshot)

@@ -29,7 +29,6 @@ public sealed class HostileServerTests
         ["member", "promote", "n2"],
         ["member", "remove", "n2"],
         ["member", "add", "n4", "--peer", "h:1"],
-        ["member", "repair", "n2"],
         ["transfer", "n2"],
         ["settings"],
         ["chaos", "status"],
