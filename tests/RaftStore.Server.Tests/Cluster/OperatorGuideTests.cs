@@ -41,6 +41,27 @@ public sealed class OperatorGuideTests
 
     [Fact]
     [Trait("Category", "Extended")]
+    public Task QuarantinedNode_ReplacedOnItsOwnAddressWithTlsAndUsers_ServesAgain()
+    {
+        // A shell cannot corrupt a state, so it writes the marker. QuarantineTests starts from a real difference.
+        const string Quarantine = """
+            kill -9 $(cat n3.pid)
+            while curl -s --cacert certs/ca.crt https://127.0.0.1:7443/livez >/dev/null; do sleep 1; done
+            touch data/n3/quarantine.json
+            sh node.sh 3
+            until curl -s --cacert certs/ca.crt 'https://127.0.0.1:7443/readyz?verbose' | grep -qF '[-]data_corruption'; do sleep 1; done
+            """;
+        const string Get = "kvctl get greeting --endpoints https://127.0.0.1:7443 --consistency stale";
+        string recipe = Repository.Read("docs/troubleshooting.md").Split("\n## ").Single(section => section.StartsWith("A node whose state differs"));
+        string text = Read("tls", "users")
+            + GuideShell.Example($"{Quarantine}\n{Get} 2>&1 | grep -o 'kvctl member replace'", "kvctl member replace")
+            + recipe
+            + GuideShell.Example($"until kvctl status >status.txt 2>&1; do sleep 1; done\n{Get}", "hello");
+        return GuideShell.FollowAsync(text, StopNodes);
+    }
+
+    [Fact]
+    [Trait("Category", "Extended")]
     public Task CutTheNetwork_EveryExample_PrintsWhatIsShown()
     {
         int port = Ports.NextBase();
