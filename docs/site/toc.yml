@@ -42,7 +42,7 @@ items:
     items:
     - { name: Live configuration in ASP.NET Core, href: ../dotnet-configuration.md }
     - { name: Locks and leaders, href: ../dotnet-locks.md }
-    - { name: Caching and the key ring, href: ../dotnet-caching.md }
+    - { name: The key ring, href: ../dotnet-data-protection.md }
     - { name: Orleans, href: ../dotnet-orleans.md }
     - { name: Aspire, href: ../dotnet-aspire.md }
     - { name: Testing, href: ../dotnet-testing.md }

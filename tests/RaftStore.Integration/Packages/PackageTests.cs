@@ -11,7 +11,7 @@ public sealed class PackageTests
 {
     /// <summary>The packages for applications. They also run on .NET 8.</summary>
     private static readonly string[] Libraries =
-        ["RaftStore.Caching", "RaftStore.Client", "RaftStore.Configuration", "RaftStore.DataProtection", "RaftStore.DistributedLock", "RaftStore.Orleans"];
+        ["RaftStore.Client", "RaftStore.Configuration", "RaftStore.DataProtection", "RaftStore.DistributedLock", "RaftStore.Orleans"];
 
     public static TheoryData<string> Shipped =>
     [

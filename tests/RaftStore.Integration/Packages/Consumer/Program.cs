@@ -2,7 +2,6 @@
 using System.Text.Json.Serialization;
 using Medallion.Threading;
 using Microsoft.AspNetCore.DataProtection;
-using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using RaftStore.Client;
 
@@ -39,9 +38,6 @@ await using (await Get<IDistributedLockProvider>(first).AcquireLockAsync("invoic
     Check("DistributedLock", await Get<IDistributedLockProvider>(second).TryAcquireLockAsync("invoices", cancellationToken: ct) is null);
 }
 
-await Get<IDistributedCache>(first).SetStringAsync("session", "ada", ct);
-Check("cache", await Get<IDistributedCache>(second).GetStringAsync("session", ct) == "ada");
-
 string secret = Get<IDataProtectionProvider>(first).CreateProtector("cookies").Protect("hello");
 Check("key ring", Get<IDataProtectionProvider>(second).CreateProtector("cookies").Unprotect(secret) == "hello");
 Check("keys in the store", (await store.ListAsync("keys/", ct)).Entries.Count > 0);
@@ -59,7 +55,6 @@ async Task<IHost> StartAsync()
     builder.Configuration.AddRaftStore("store", prefix: "config/web/");
     builder.Services.AddLeaderElectedHostedService<Billing>("billing");
     builder.Services.AddRaftStoreDistributedLock();
-    builder.Services.AddRaftStoreCache();
     builder.Services.AddDataProtection().SetApplicationName("shop").PersistKeysToRaftStore("keys/");
     IHost host = builder.Build();
     await host.StartAsync(ct);

@@ -49,7 +49,6 @@ public sealed class ClientRegistrationTests(SingleNode node)
     {
         Action<IServiceCollection>[] providers =
         [
-            services => services.AddRaftStoreCache(options => options.ClientKey = key),
             services => services.AddRaftStoreDistributedLock(options => options.ClientKey = key),
             services => services.AddDataProtection().PersistKeysToRaftStore(clientKey: key),
         ];

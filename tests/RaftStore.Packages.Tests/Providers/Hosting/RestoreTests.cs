@@ -1,6 +1,4 @@
 using Microsoft.AspNetCore.DataProtection;
-using Microsoft.Extensions.Caching.Distributed;
-using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using RaftStore.Client.Hosting;
@@ -15,29 +13,23 @@ public sealed class RestoreTests
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, UseTls = true, UseAuthentication = true });
         HostApplicationBuilder builder = TestHosts.Builder(await cluster.AddUserAsync("app", "app-password", [""]) + ";Timeout=2m");
         builder.AddRaftStoreClient("store");
-        builder.Services.AddRaftStoreCache();
-        builder.Services.AddHybridCache();
-        builder.Services.AddRaftStoreHybridCacheInvalidation();
         builder.Services.AddDataProtection().PersistKeysToRaftStore();
         builder.Services.AddLeaderElectedHostedService<Announcer>("leader", options => options.Ttl = TimeSpan.FromHours(1));
         using IHost host = await builder.StartAsync();
-        (IRaftStoreClient store, HybridCache hybrid) = (host.Get<IRaftStoreClient>(), host.Get<HybridCache>());
+        IRaftStoreClient store = host.Get<IRaftStoreClient>();
         IDataProtector protector = host.Services.GetDataProtector("test");
         string secret = protector.Protect("secret");
         await Eventually.HoldsAsync("the service leads", async () => await store.GetAsync("term") is not null);
         string? firstTerm = await store.GetStringAsync("term");
         await store.PutAsync("mode", "old");
-        await hybrid.SetAsync("price", "old");
         RaftStoreTestSnapshot backup = await cluster.SaveSnapshotAsync();
 
         await store.PutAsync("mode", "lost");
-        await hybrid.SetAsync("price", "lost");
         await using ILeaseHandle lease = await store.Leases.HoldAsync(TimeSpan.FromHours(1));
         await using IAsyncEnumerator<StoreView> views = store.FollowAsync("mode").GetAsyncEnumerator();
         await using IAsyncEnumerator<WatchUpdate> watch = store.WatchAsync("mode").GetAsyncEnumerator();
         Assert.True(await views.MoveNextAsync());
         Task<bool> change = watch.MoveNextAsync().AsTask();
-        Assert.Equal("lost", await PriceAsync());
 
         await cluster.RestoreAsync(backup);
 
@@ -46,13 +38,9 @@ public sealed class RestoreTests
         Assert.Equal("old", views.Current.GetString("mode"));
         Assert.True(lease.Lost.IsCancellationRequested);
         await Eventually.HoldsAsync("the service leads again", async () => await store.GetStringAsync("term") != firstTerm, host.Get<LineLogger>().ToString);
-        await Eventually.HoldsAsync("the local copy is dropped", async () => await PriceAsync() == "old");
-        await host.Get<IDistributedCache>().SetStringAsync("session", "new");
-        Assert.Equal(("new", "secret"), (await host.Get<IDistributedCache>().GetStringAsync("session"), protector.Unprotect(secret)));
+        Assert.Equal("secret", protector.Unprotect(secret));
         await Eventually.HoldsAsync("it is healthy", async () => (await host.Get<HealthCheckService>().CheckHealthAsync()).Status == HealthStatus.Healthy);
         await host.StopAsync();
-
-        ValueTask<string> PriceAsync() => hybrid.GetOrCreateAsync("price", _ => ValueTask.FromResult("missing"));
     }
 
     [Fact]

@@ -94,6 +94,17 @@ public sealed class WatchTests
             || line.Contains("Thread pool starvation"));
     }
 
+    [Fact]
+    public async Task Watch_KeysOnly_AsksForNoValues()
+    {
+        using ScriptedServer server = new(_ => Endless(Change(5, "a")));
+        await using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
+
+        await client.WatchAsync("k", new WatchOptions { FromRevision = 5, KeysOnly = true }).FirstAsync();
+
+        Assert.Contains("keys_only=true", server.Requests[0].Target);
+    }
+
     // Defect: only a watch that had received a message waited for the restore.
     [Fact]
     public async Task Follow_AnotherClusterBeforeTheWatchHasBegun_WaitsAndSaysWhy()
