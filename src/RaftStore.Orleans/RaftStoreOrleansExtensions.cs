@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
+using Newtonsoft.Json;
 using Orleans.Configuration;
 using Orleans.Messaging;
 using Orleans.Providers;
@@ -67,13 +68,36 @@ public static class RaftStoreOrleansExtensions
     {
     }
 
-    private static IGrainStorageSerializer DefaultSerializer(IServiceProvider services, string name) =>
-        services.GetKeyedService<IGrainStorageSerializer>(name) ?? services.GetRequiredService<IGrainStorageSerializer>() switch
+    private static IGrainStorageSerializer DefaultSerializer(IServiceProvider services, string name)
+    {
+        if (services.GetKeyedService<IGrainStorageSerializer>(name) is { } named)
         {
-            JsonGrainStorageSerializer => new RoundTripSerializer(
-                services.GetRequiredService<Serializer>(), services.GetRequiredService<IOptions<OrleansJsonSerializerOptions>>().Value.JsonSerializerSettings),
-            var chosen => chosen,
+            return named;
+        }
+
+        IGrainStorageSerializer shared = services.GetRequiredService<IGrainStorageSerializer>();
+        return shared is JsonGrainStorageSerializer ? CreateJsonSerializer(services) : shared;
+    }
+
+    /// <summary>Orleans' JSON serializer, with a copy of the silo's settings, because other providers use them too.</summary>
+    private static JsonGrainStorageSerializer CreateJsonSerializer(IServiceProvider services)
+    {
+        JsonSerializerSettings settings = new(services.GetRequiredService<IOptions<OrleansJsonSerializerOptions>>().Value.JsonSerializerSettings)
+        {
+            // Orleans leaves out a zero, false or null, which then reads back as the member's initializer.
+            DefaultValueHandling = DefaultValueHandling.Include,
+            NullValueHandling = NullValueHandling.Include,
         };
+
+        // Orleans writes the name of every type, but refuses to read that of a type without [GenerateSerializer].
+        if (settings.TypeNameHandling == TypeNameHandling.All)
+        {
+            settings.TypeNameHandling = TypeNameHandling.Auto;
+        }
+
+        OrleansJsonSerializerOptions options = new() { JsonSerializerSettings = settings };
+        return new JsonGrainStorageSerializer(new OrleansJsonSerializer(Options.Create(options)));
+    }
 
     private static ClusterOptions ClusterOf(IServiceProvider services) => services.GetRequiredService<IOptions<ClusterOptions>>().Value;
 

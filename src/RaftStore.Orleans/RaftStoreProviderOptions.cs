@@ -44,8 +44,7 @@ public sealed class RaftStoreReminderOptions : RaftStoreProviderOptions;
 /// data.</summary>
 public sealed class RaftStoreGrainStorageOptions : RaftStoreProviderOptions, IStorageProviderSerializerOptions
 {
-    /// <summary>Converts state to bytes. The default is the serializer that is registered under the provider's name, or else the one that the
-    /// application registered for the silo. Without either, state is stored in Orleans' binary format, or as JSON if a public member has no
-    /// <see cref="IdAttribute"/>.</summary>
+    /// <summary>Converts state to bytes. The default is the serializer that is registered under the provider's name, or else the silo's. If the silo's is
+    /// Orleans' JSON serializer, it runs with a copy of the silo's settings that also writes zeros and nulls.</summary>
     public IGrainStorageSerializer GrainStorageSerializer { get; set; } = null!;
 }

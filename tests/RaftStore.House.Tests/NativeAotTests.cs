@@ -19,11 +19,9 @@ public sealed class NativeAotTests
     private static readonly string[] KnownSilences =
     [
         "src/Directory.Build.props: <IsAotCompatible>true, IL2104, IL3053",
-        "src/RaftStore.Client/Serialization/JsonRoundTrip.cs: IL2070, IL2075",
         "src/RaftStore.Client/Serialization/RaftStoreJsonSerializer.cs: IL2026, IL3050",
         "src/RaftStore.Etcd/EtcdModel.cs: IL2091",
         "src/RaftStore.Node/Codec/ProtobufMessages.cs: IL2091",
-        "src/RaftStore.Orleans/RoundTripSerializer.cs: IL2026, IL2070, IL2075, IL3050, IL2109",
     ];
 
     /// <summary>These work in the native programs, although their authors do not promise it.</summary>
