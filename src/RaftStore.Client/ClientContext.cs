@@ -7,16 +7,12 @@ namespace RaftStore.Client;
 internal sealed class ClientContext(RaftStoreClientOptions options)
 {
     private readonly long _origin = options.TimeProvider.GetTimestamp();
-    private long _quietUntilTicks;
 
     public RaftStoreClientOptions Options => options;
 
     public ClusterIdentity Cluster { get; } = new(options);
 
     public ILogger Log { get; } = options.LoggerFactory?.CreateLogger(RaftStoreTelemetry.Name) ?? NullLogger.Instance;
-
-    /// <summary>Null unless the client runs on the system clock.</summary>
-    public ThreadPoolMonitor? Pool { get; } = ThreadPoolMonitor.For(options.TimeProvider);
 
     /// <summary>The monotonic time since the client was created. All of the client's timestamps use this clock.</summary>
     public TimeSpan Now => options.TimeProvider.GetElapsedTime(_origin);
@@ -30,23 +26,6 @@ internal sealed class ClientContext(RaftStoreClientOptions options)
     {
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
         return options.TimeProvider.CreateTimer(static state => ((Action)state!)(), callback, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-    }
-
-    /// <summary>Returns whether the thread pool is starved, and logs that at most every 30 seconds.</summary>
-    public bool WarnIfStarved()
-    {
-        if (Pool is not { IsStarved: true })
-        {
-            return false;
-        }
-
-        if (Now.Ticks >= Volatile.Read(ref _quietUntilTicks))
-        {
-            Volatile.Write(ref _quietUntilTicks, (Now + TimeSpan.FromSeconds(30)).Ticks);
-            ClientLog.Starved(Log, ThreadPool.ThreadCount, ThreadPool.PendingWorkItemCount);
-        }
-
-        return true;
     }
 
     /// <summary>Runs an application's callback, and logs any exception that it throws.</summary>

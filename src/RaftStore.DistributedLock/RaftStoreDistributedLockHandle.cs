@@ -11,12 +11,16 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
 
     // Releasing the lock cancels _held.Lost, but must not cancel HandleLostToken. This CancellationTokenSource has no timer, so it needs no disposal.
     private readonly CancellationTokenSource _lost = new();
+    private readonly CancellationTokenRegistration _forwarding;
     private volatile bool _isDisposed;
 
     internal RaftStoreDistributedLockHandle(ILockHandle held, long fencingToken)
     {
-        (_held, FencingToken) = (held, fencingToken);
-        held.Lost.UnsafeRegister(_ => OnLost(), null);
+        _held = held;
+        FencingToken = fencingToken;
+
+        // The client reports a loss on a dedicated thread. The callbacks of HandleLostToken run there too, so a starved thread pool cannot delay them.
+        _forwarding = held.Lost.UnsafeRegister(_ => _lost.Cancel(), null);
     }
 
     /// <summary>The fence that makes a write conditional on holding this lock. Pass the fence to <c>Txn().Fenced</c>, or assign it to
@@ -36,15 +40,10 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
     {
         get
         {
+            // The Lost property checks the clock, so after a pause it knows of an expiry before the callbacks have run.
+            CancellationToken lost = _held.Lost;
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-
-            // The Lost property checks the clock itself, so it detects an expired lock even if a process pause has delayed the timers.
-            if (_held.Lost.IsCancellationRequested && !_isDisposed)
-            {
-                _ = _lost.CancelAsync();
-            }
-
-            return _lost.Token;
+            return lost.IsCancellationRequested ? lost : _lost.Token;
         }
     }
 
@@ -52,6 +51,11 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
     public ValueTask DisposeAsync()
     {
         _isDisposed = true;
+        if (!_held.Lost.IsCancellationRequested)
+        {
+            _forwarding.Unregister();
+        }
+
         return _held.DisposeAsync();
     }
 
@@ -60,14 +64,4 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     internal static RaftStoreDistributedLockHandle? Of(QueueTicket? ticket) => ticket is null ? null : new(ticket.Claim, ticket.Position);
-
-    private void OnLost()
-    {
-        // The client calls this method on a dedicated thread. The callbacks of HandleLostToken run on that thread too, so a starved thread pool cannot delay
-        // them.
-        if (!_isDisposed)
-        {
-            _lost.Cancel();
-        }
-    }
 }

@@ -84,6 +84,13 @@ internal sealed class SimulatedCluster
 
     public Task DelayAsync(TimeSpan delay) => _machine.DelayAsync((long)delay.TotalMilliseconds);
 
+    /// <summary>Stops the test's process with all its clients, as SIGSTOP does. Completes a moment after the process has woken.</summary>
+    public Task PauseProcessAsync(TimeSpan duration)
+    {
+        _machine.PausedUntilUs = _world.Events.NowUs + (long)duration.TotalMicroseconds;
+        return DelayAsync(duration + TimeSpan.FromMilliseconds(1));
+    }
+
     /// <summary>Waits until a condition holds. The test fails if that takes a virtual minute.</summary>
     public async Task UntilAsync(Func<Task<bool>> condition)
     {

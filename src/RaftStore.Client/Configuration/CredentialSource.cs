@@ -25,9 +25,6 @@ internal sealed class CredentialSource(ClientContext context)
     /// <summary>True from a refusal of credentials that once worked and can be renewed, until a node accepts the credentials again.</summary>
     public bool AwaitsRenewal => _areRefused;
 
-    /// <summary>The latest value of the Authorization header; null for none, or while the credential provider runs.</summary>
-    public string? Authorization => _current is { IsCompletedSuccessfully: true } known ? known.Result?.Authorization : null;
-
     private bool CanRenew =>
         _options is not { CredentialProvider: null, ReloadOptions: null, PasswordFile: null, TokenFile: null, CertificateFile: null };
 

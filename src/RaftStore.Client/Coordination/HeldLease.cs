@@ -6,12 +6,6 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe. The client starts counting the TTL when it sends a renewal, so its count never starts later than the server's.</remarks>
 internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
 {
-    /// <summary>Why a lease is lost if the cluster no longer knows it.</summary>
-    public const string Gone = "it has expired, or somebody revoked it";
-
-    /// <summary>The age of the last renewal at which the next is overdue, as a fraction of the TTL. The next is due after a third at most.</summary>
-    private const double OverdueAge = 0.4;
-
     /// <summary>How long before its expiry a lease is reported lost, as a fraction of the TTL. Reporting the loss early allows for clock drift, and gives the
     /// lease's holder time to stop.</summary>
     private const double Margin = 0.05;
@@ -61,11 +55,12 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     {
         get
         {
-            // After a pause of this process, the LeaseKeeper's thread may not have noticed the expiry yet.
-            if (Remaining <= TimeSpan.Zero)
+            // After a pause of this process, the LeaseKeeper's thread may not have noticed the expiry yet. The caller must know at once, but cancelling
+            // the source here would run its callbacks on the caller's thread, or on a pool that may be starved.
+            if (Remaining <= TimeSpan.Zero && !_lost.IsCancellationRequested)
             {
                 Expire();
-                _ = CancelLostAsync();
+                return new CancellationToken(canceled: true);
             }
 
             return _lost.Token;
@@ -80,18 +75,6 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
             lock (_gate)
             {
                 return _isActive ? _renewedAt + (_ttl * (1 - Margin)) - _context.Now : TimeSpan.MaxValue;
-            }
-        }
-    }
-
-    /// <summary>Whether the lease should have been renewed by now.</summary>
-    public bool IsOverdue
-    {
-        get
-        {
-            lock (_gate)
-            {
-                return !_hasEnded && _context.Now - _renewedAt > _ttl * OverdueAge;
             }
         }
     }
@@ -138,16 +121,6 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     /// <summary>Loses the lease because its time is up, and names the cause if it is known.</summary>
     public void Expire() =>
         Lose("it could not be renewed in time" + ((_runner.Endpoints.OutageCause ?? _lastError) is { } cause ? $" ({cause.TrimEnd('.')})" : ""));
-
-    /// <summary>Records a successful renewal.</summary>
-    public void Renewed(TimeSpan sentAt)
-    {
-        lock (_gate)
-        {
-            _renewedAt = ClientContext.Max(_renewedAt, sentAt);
-            _lastError = null;
-        }
-    }
 
     /// <summary>Cancels <see cref="Lost"/>, and then revokes the lease. If no node responds soon, the revocation continues in the background.</summary>
     public async ValueTask DisposeAsync() =>
@@ -261,11 +234,22 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         if (response.Code == RaftStoreErrorCode.LeaseNotFound)
         {
-            Lose(Gone);
+            Lose("it has expired, or somebody revoked it");
             return;
         }
 
         response.Read(ApiJson.Default.LeaseInfo);
-        Renewed(sentAt);
+        lock (_gate)
+        {
+            // A response that comes after the lease's time is up does not revive it, even if nobody has noticed the expiry yet.
+            if (Remaining > TimeSpan.Zero)
+            {
+                _renewedAt = ClientContext.Max(_renewedAt, sentAt);
+                _lastError = null;
+                return;
+            }
+        }
+
+        Expire();
     }
 }

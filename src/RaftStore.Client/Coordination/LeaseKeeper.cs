@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
 /// <summary>Owns the leases and lock claims of one client, from the request that creates them to their release. A dedicated thread notifies the holder when a
-/// lease is lost, and starts the <see cref="BlockingRenewer"/>. A timer is not used, because a starved thread pool would delay the timer too.</summary>
+/// lease is lost. A timer is not used, because a starved thread pool would delay the timer too.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
 {
@@ -17,7 +17,6 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
 
     private readonly HashSet<HeldLease> _leases = [];
     private readonly HashSet<Task> _requests = [];
-    private readonly BlockingRenewer _renewer = new(context, runner);
     private bool _hasThread;
     private bool _isClosed;
 
@@ -163,7 +162,6 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
                 }
             }
 
-            _renewer.Check(_leases);
             _hasThread = _leases.Count > 0;
             return _hasThread ? sleep : null;
         }

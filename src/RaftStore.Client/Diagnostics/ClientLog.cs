@@ -49,8 +49,4 @@ internal static partial class ClientLog
 
     [LoggerMessage(22, LogLevel.Warning, "RaftStore no longer accepts the credentials. Renew them; watches and lock waits continue then. {Reason}")]
     public static partial void CredentialsRefused(ILogger log, string? reason);
-
-    [LoggerMessage(23, LogLevel.Warning, "Thread pool starvation, or a pause of this process, delays calls to RaftStore ({Threads} threads, {Queued} queued "
-        + "work items). The nodes may be healthy. Do not block the pool's threads, or raise ThreadPool.SetMinThreads.")]
-    public static partial void Starved(ILogger log, int threads, long queued);
 }

@@ -42,9 +42,8 @@ internal sealed class EndpointSet(ClientContext context)
         : string.Join("; ", All.Where(node => node.IsVerified).GroupBy(node => node.Failure, node => node.Address.Authority)
             .Select(group => $"{string.Join(", ", group)} {group.Key}"));
 
-    /// <summary>Why calls fail although the nodes may be up: a certificate, or a starved thread pool. Null if no such cause is known.</summary>
-    public string? OutageCause => CertificateProblem ?? (context.Pool is { IsStarved: true } ? ThreadPoolMonitor.Starvation : null)
-        ?? (HasLeader ? null : Array.Find(All, node => node.OtherCluster is not null)?.OtherCluster);
+    /// <summary>Why calls fail although the nodes may be up: a certificate, or another cluster at their addresses. Null if no such cause is known.</summary>
+    public string? OutageCause => CertificateProblem ?? (HasLeader ? null : Array.Find(All, node => node.OtherCluster is not null)?.OtherCluster);
 
     /// <summary>Chooses the node to try first. A read of keys prefers a nearby node. Other requests that need a leader go to the leader. If no leader is known,
     /// such requests go to the node that last served a request. Stale reads rotate among the nodes.</summary>
@@ -146,7 +145,7 @@ internal sealed class EndpointSet(ClientContext context)
             }
         }
 
-        if (isNewCause || (wasReachable && (reason == AttemptResult.Refused || !context.WarnIfStarved())))
+        if (isNewCause || wasReachable)
         {
             ClientLog.NodeDown(context.Log, node.Origin, reason);
         }

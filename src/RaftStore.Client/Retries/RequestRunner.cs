@@ -61,9 +61,6 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     public EndpointSet Endpoints { get; }
 
-    /// <summary>The headers that identify this client and its cluster; each is null while unknown.</summary>
-    public (string? Authorization, string? ClusterId) Identity => (_credentials.Authorization, _context.Cluster.Id);
-
     public RestoreFollower Restores { get; }
 
     /// <summary>Ends all running and later calls, except those that release locks and sessions.</summary>
@@ -217,20 +214,18 @@ internal sealed class RequestRunner : IAsyncDisposable
         _ => false,
     };
 
-    /// <summary>Names the real cause of an outage, which the call's own attempts may not show; null if there is nothing to add.</summary>
+    /// <summary>Blames an outage on a certificate, which the call's own attempts may not show; null if no certificate is the cause.</summary>
     private RaftStoreException? Explain(Exception error)
     {
-        if (error is not RaftStoreException { Code: RaftStoreErrorCode.Timeout or RaftStoreErrorCode.Unreachable, Status: null, Detail: { } detail } e)
+        if (error is not RaftStoreException { Code: RaftStoreErrorCode.Timeout or RaftStoreErrorCode.Unreachable, Status: null, Detail: not null } e
+            || Endpoints.CertificateProblem is not { } problem)
         {
             return null;
         }
 
-        string? certificates = Endpoints.CertificateProblem;
-        return certificates is null && (e.Code != RaftStoreErrorCode.Timeout || !_context.WarnIfStarved()) ? null : new RaftStoreException(
-            certificates is null ? e.Code : RaftStoreErrorCode.Unreachable, e.Outcome,
-            certificates ?? $"The nodes may be healthy: {ThreadPoolMonitor.Starvation}. That can be why {detail}", e.InnerException)
+        return new RaftStoreException(RaftStoreErrorCode.Unreachable, e.Outcome, problem, e.InnerException)
         {
-            Detail = certificates ?? detail,
+            Detail = problem,
             Endpoint = e.Endpoint,
             Attempts = e.Attempts,
         };

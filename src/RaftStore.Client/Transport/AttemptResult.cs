@@ -6,9 +6,6 @@ namespace RaftStore.Client;
 /// <summary>The result of one attempt: a response or an error. For an error, the result also records whether the request may have been sent.</summary>
 internal readonly struct AttemptResult
 {
-    /// <summary>The description of a node that does not listen.</summary>
-    public const string Refused = "refused the connection";
-
     public AttemptResult(ApiResponse response)
     {
         Response = response;
@@ -51,7 +48,7 @@ internal readonly struct AttemptResult
         {
             return TlsErrorOf(Error) ?? Find<SocketException>(Error)?.SocketErrorCode switch
             {
-                SocketError.ConnectionRefused => Refused,
+                SocketError.ConnectionRefused => "refused the connection",
                 SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain => "cannot be found (no such host name)",
                 SocketError.HostUnreachable or SocketError.NetworkUnreachable => "is unreachable",
                 { } other => $"could not be reached ({other})",

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Client.Tests.Fakes;
+using RaftStore.DistributedLock;
 
 namespace RaftStore.Client.Tests.Coordination;
 
@@ -8,11 +9,11 @@ public sealed class StarvationTests(NodeWithUsers node) : IClassFixture<NodeWith
 {
     private const string StoreVariable = "RAFTSTORE_STARVED_CLIENT";
 
-    private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(12);
+    private static readonly TimeSpan Ttl = TimeSpan.FromHours(1);
 
     /// <summary>Runs <see cref="Child"/> in a process of its own, so that no other test starves.</summary>
     [Fact]
-    public async Task Lock_PoolStarvedForLongerThanItsTtl_IsKeptAndNoNodeIsBlamed()
+    public async Task Lock_PoolStarvedForLongerThanItsTtl_IsReportedLostWithoutThePool()
     {
         ProcessStartInfo start = new(Path.ChangeExtension(typeof(Child).Assembly.Location, null), ["-class", typeof(Child).FullName!, "-explicit", "only"])
         {
@@ -23,40 +24,43 @@ public sealed class StarvationTests(NodeWithUsers node) : IClassFixture<NodeWith
 
         string output = await child.StandardOutput.ReadToEndAsync();
 
-        Assert.True(await node.Root.GetStringAsync("starved") == "survived", output);
+        Assert.True(await node.Root.GetStringAsync("starved") == "noticed", output);
     }
 
     public sealed class Child
     {
         [Fact(Explicit = true)]
-        public async Task Lock_InTheStarvedProcess_IsKept()
+        public async Task Lock_InTheStarvedProcess_IsLost()
         {
-            using LineLogger log = new();
+            ManualClock clock = new();
             RaftStoreClientOptions options = RaftStoreClientOptions.Parse(Environment.GetEnvironmentVariable(StoreVariable) + ";Timeout=1m");
-            options.LoggerFactory = log;
+            options.TimeProvider = clock;
             await using RaftStoreClient store = new(options);
-            await using ILockHandle held = await store.Locks.AcquireAsync("job", new LockOptions { Ttl = Ttl });
+            await using ILockHandle asked = await store.Locks.AcquireAsync("asked", new LockOptions { Ttl = Ttl });
             await using ILeaseHandle lease = await store.Leases.HoldAsync(Ttl);
-            options.Timeout = TimeSpan.FromSeconds(1);
-            await using RaftStoreClient hasty = new(options);
-            Task? late = null;
-            log.Lines.Clear();
+            await using var handle = await new RaftStoreDistributedLockProvider(store, new() { Ttl = Ttl }).CreateLock("job").AcquireAsync();
 
-            bool hasRun = await Task.Factory.StartNew(
-                () => Starve(() => late = hasty.GetAsync("k"), held.Lost), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            // A linked token is cancelled by a callback, as the stopping token of a leader-elected service is.
+            CancellationToken[] tokens = [asked.Lost, lease.Lost, handle.HandleLostToken];
+            CancellationTokenSource[] linked = [.. tokens.Select(token => CancellationTokenSource.CreateLinkedTokenSource(token))];
+
+            bool hasRun = await Task.Factory.StartNew(() => Starve(Expire), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
             Assert.False(hasRun, "The pool was not starved.");
-            Assert.Contains("thread pool of this process is starved", (await Clients.FailsAsync(() => late!)).Message);
-            string lines = string.Join('\n', log.Lines);
-            Assert.False(held.Lost.IsCancellationRequested || lease.Lost.IsCancellationRequested, lines);
-            Assert.Contains("Thread pool starvation", lines);
-            Assert.DoesNotContain("Requests avoid it", lines);
-            await store.Txn().Fenced(held).Put("starved", "survived").CommitAsync();
+            await store.PutAsync("starved", "noticed");
+
+            void Expire()
+            {
+                clock.Advance(Ttl);
+                Assert.True(asked.Lost.IsCancellationRequested);
+                Assert.True(handle.HandleLostToken.IsCancellationRequested);
+                Assert.All(linked, source => Assert.True(source.Token.WaitHandle.WaitOne(Eventually.Deadline)));
+            }
         }
 
-        /// <summary>Blocks all threads of the pool for longer than the TTL.</summary>
+        /// <summary>Blocks all threads of the pool during an action.</summary>
         /// <returns>Whether the pool ran other work meanwhile.</returns>
-        private static bool Starve(Action meanwhile, CancellationToken lost)
+        private static bool Starve(Action meanwhile)
         {
             ThreadPool.GetMinThreads(out int threads, out int ports);
             Assert.True(ThreadPool.SetMaxThreads(Math.Max(threads, Environment.ProcessorCount), ports));
@@ -68,11 +72,15 @@ public sealed class StarvationTests(NodeWithUsers node) : IClassFixture<NodeWith
             }
 
             ThreadPool.QueueUserWorkItem(_ => end.SetResult());
-            meanwhile();
-            lost.WaitHandle.WaitOne(Ttl * 1.25);
-            bool hasRun = end.Task.IsCompleted;
-            release.Set();
-            return hasRun;
+            try
+            {
+                meanwhile();
+                return end.Task.IsCompleted;
+            }
+            finally
+            {
+                release.Set();
+            }
         }
     }
 }

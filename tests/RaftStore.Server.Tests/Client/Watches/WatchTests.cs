@@ -88,10 +88,7 @@ public sealed class WatchTests
         await using RaftStoreClient client = Clients.Default([frozen.Endpoint, other.Endpoint], options => options.LoggerFactory = log);
 
         Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync()).Revision);
-
-        // A client whose thread pool was slow blames the pool instead of the node.
-        Assert.Contains(log.Lines, line => line.Contains($"{frozen.Endpoint.Authority} does not respond")
-            || line.Contains("Thread pool starvation"));
+        Assert.Contains(log.Lines, line => line.Contains($"{frozen.Endpoint.Authority} does not respond"));
     }
 
     [Fact]
