@@ -82,6 +82,21 @@ public sealed class DefaultSerializerTests(Stores stores)
         Assert.Equal(3, state.State!.Stock);
     }
 
+    [Fact]
+    public async Task State_LimitsThatTheReferenceNames_Hold()
+    {
+        using IHost silo = Build();
+        PlainProduct written = new();
+        written.Sell();
+
+        PlainProduct read = await RoundTripAsync(silo, written);
+
+        Assert.Equal(0, read.Sold);
+        Assert.Equal(["new", "new"], read.Tags);
+        Assert.Empty(await RoundTripAsync(silo, new Dictionary<string, string> { ["$id"] = "a" }, "dictionary"));
+        await Assert.ThrowsAsync<OrleansException>(() => RoundTripAsync<object>(silo, written, "undeclared"));
+    }
+
     [Theory]
     [InlineData(null)]
     [InlineData("Default")]
@@ -143,4 +158,10 @@ public sealed record Order(int Count, Silos.ICounterGrain Counter);
 public sealed class PlainProduct
 {
     public int Stock { get; set; } = 10;
+
+    public List<string> Tags { get; } = ["new"];
+
+    public int Sold { get; private set; }
+
+    public void Sell() => Sold++;
 }

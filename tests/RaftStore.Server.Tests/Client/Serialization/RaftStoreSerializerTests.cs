@@ -32,6 +32,17 @@ public sealed partial class RaftStoreSerializerTests
     }
 
     [Fact]
+    public void RoundTrip_LimitsThatTheReferenceNames_Hold()
+    {
+        Assert.Equal(0, RoundTrip(new Page(7)).Number);
+        Assert.Equal("{}", RaftStoreSerializer.Default.Serialize<Animal>(new Dog("Rex")).ToString());
+        Assert.NotSame(StringComparer.OrdinalIgnoreCase, RoundTrip(new HashSet<string>(StringComparer.OrdinalIgnoreCase)).Comparer);
+        Assert.Equal(1, RoundTrip(new Stack<int>([1, 2])).Peek());
+
+        static T RoundTrip<T>(T value) => RaftStoreSerializer.Default.Deserialize<T>(RaftStoreSerializer.Default.Serialize(value));
+    }
+
+    [Fact]
     public void TextAndBytes_WithAnySerializer_AreStoredAsTheyAre()
     {
         RaftStoreJsonSerializer knowsNothing = new(new JsonSerializerOptions { TypeInfoResolver = JsonTypeInfoResolver.Combine() });
@@ -52,6 +63,21 @@ public sealed partial class RaftStoreSerializerTests
             Assert.Equal(bytes, knowsNothing.Serialize(value).ToArray());
             Assert.Equal(bytes, knowsNothing.Serialize(knowsNothing.Deserialize<T>(bytes)).ToArray());
         }
+    }
+
+    private record Animal;
+
+    private sealed record Dog(string Name) : Animal;
+
+    private sealed class Page
+    {
+        public Page()
+        {
+        }
+
+        public Page(int number) => Number = number;
+
+        public int Number { get; }
     }
 
     internal sealed class Stock
