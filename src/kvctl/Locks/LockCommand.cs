@@ -22,9 +22,9 @@ internal static class LockCommand
         (DurationOption ttl, DurationOption wait) = CreateOptions();
         var command = new Command(
             "lock",
-            "Holds a lock while a command runs. Waits for the lock and holds it until COMMAND and its background jobs end, or until you press Ctrl-C. "
+            "Holds a lock while a command runs. Waits for the lock and holds it until COMMAND ends, or until you press Ctrl-C. "
             + "Returns COMMAND's exit code, or 127 if it cannot be run. "
-            + "After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it terminates COMMAND and returns 1. "
+            + "After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it kills COMMAND and its children, and returns 1. "
             + "COMMAND gets the fencing token in RAFTSTORE_FENCE. Its writes through kvctl are refused once the lock is lost; other "
             + "clients can send the variable as the header RaftStore-Fence. This also protects against a COMMAND that outlives a killed kvctl.")
         {
@@ -51,7 +51,7 @@ internal static class LockCommand
 
             if (session.Parsed.GetValue(program) is [var file, .. var arguments])
             {
-                return await RunAsync(session, held, ttl.GetRequiredValue(session), file, arguments, cancellationToken);
+                return await RunAsync(session, held, file, arguments, cancellationToken);
             }
 
             return await HoldAsync(session, held, $"{held.Fence}\n", cancellationToken);
@@ -154,21 +154,23 @@ internal static class LockCommand
         return cancellationToken.IsCancellationRequested ? ExitCode.Ok : Lost(session);
     }
 
-    private static async Task<int> RunAsync(
-        Session session, ILockHandle held, TimeSpan ttl, string file, string[] arguments, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(Session session, ILockHandle held, string file, string[] arguments, CancellationToken cancellationToken)
     {
         try
         {
             ProcessStartInfo start = new(file, arguments) { Environment = { [Session.FenceVariable] = held.Fence.ToString() } };
-
-            // The client reports the loss 5 % of the TTL before the lease can expire. The command must be gone by then.
-            int? code = await ChildProcess.RunAsync(start, session.Note, lossGracePeriod: ttl * 0.04, interrupted: cancellationToken, held.Lost);
+            int? code = await ChildProcess.RunAsync(start, interrupted: cancellationToken, held.Lost);
             return code is null || await WasRemovedAsync(session, held) ? Lost(session) : code.Value;
         }
         catch (Win32Exception exception)
         {
             session.Note($"'{file}' cannot be run: {Marshal.GetPInvokeErrorMessage(exception.NativeErrorCode)}");
             return NoSuchProgram;
+        }
+        catch (AggregateException)
+        {
+            session.Note($"a process of '{file}' could not be killed, and runs on without the lock. Stop it yourself");
+            return ExitCode.NotFound;
         }
     }
 

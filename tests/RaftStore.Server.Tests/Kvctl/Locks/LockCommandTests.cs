@@ -7,6 +7,9 @@ namespace RaftStore.Kvctl.Tests.Locks;
 /// <summary><c>kvctl lock</c>.</summary>
 public sealed class LockCommandTests
 {
+    /// <summary>Answers the file "ping" with the file "pong", and ends with its directory.</summary>
+    private const string Daemon = "sh -c 'until [ -e ping ] || [ ! -d \"$PWD\" ]; do sleep 0.1; done; touch pong' >/dev/null 2>&1";
+
     private static readonly Reply Granted = Reply.Json(200, """{"name":"job","token":9,"lease":"5","id":"5","ttl":"10s","revision":10,"deleted":0}""");
 
     [Theory]
@@ -87,16 +90,16 @@ public sealed class LockCommandTests
     // Defects: a job that the shell had started, or one that ignored SIGTERM, ran on beside the next holder's.
     [Theory]
     [InlineData("sh -c 'echo begun; exec sleep 600'; echo done")]
-    [InlineData("(sleep 600 &); echo begun; sleep 600")]
-    [InlineData("trap 'sleep 4; echo done' TERM; echo begun; while :; do sleep 1; done")]
-    public async Task Lock_Lost_TerminatesChildProcesses(string job)
+    [InlineData("sleep 600 & setsid sleep 600 & echo begun; wait")]
+    [InlineData("trap 'echo warned' TERM; echo begun; while :; do sleep 1; done")]
+    public async Task Lock_Lost_KillsTheCommandAndItsChildrenWithoutWarning(string job)
     {
         using TempDirectory directory = new();
         string pipe = directory.PathOf("pipe");
         await ProgramResult.RunAsync(new ProcessStartInfo("mkfifo", [pipe]));
         using CancellationTokenSource lost = new();
         ProcessStartInfo script = new("sh", ["-c", $"exec >{pipe}; {job}"]);
-        Task<int?> running = ChildProcess.RunAsync(script, note: _ => { }, lossGracePeriod: TimeSpan.Zero, CancellationToken.None, lost.Token);
+        Task<int?> running = ChildProcess.RunAsync(script, CancellationToken.None, lost.Token);
         using StreamReader output = new(pipe);
         Assert.Equal("begun", await output.ReadLineAsync());
 
@@ -108,17 +111,42 @@ public sealed class LockCommandTests
     }
 
     [Fact]
-    public async Task Lock_CommandLeavesProcessesBehind_WaitsForAllButDaemons()
+    public async Task Lock_Lost_LeavesADetachedDaemonRunning()
+    {
+        using TempDirectory directory = new();
+        using CancellationTokenSource lost = new();
+        ProcessStartInfo script = new("sh", ["-c", $"({Daemon} &); touch begun; exec sleep 600"]) { WorkingDirectory = directory.FullName };
+        Task<int?> running = ChildProcess.RunAsync(script, CancellationToken.None, lost.Token);
+        await Eventually.HoldsAsync("the daemon has detached", () => File.Exists(directory.PathOf("begun")));
+
+        await lost.CancelAsync();
+
+        Assert.Null(await running);
+        await AssertDaemonRunsAsync(directory);
+    }
+
+    [Fact]
+    public async Task Lock_CommandLeavesAProcessBehind_EndsWithTheCommand()
     {
         using var server = new ScriptedServer(Granted);
         using TempDirectory directory = new();
-        string daemon = $"setsid sh -c 'while [ -d {directory.FullName} ]; do sleep 1; done' &";
-        string worker = $"(sleep 1; touch {directory.PathOf("done")}) &";
+        string script = $"cd {directory.FullName}; {Daemon} & exit 7";
 
-        Shell.Ran ran = await RunAsync(server, "lock", "job", "--ttl", "1h", "--", "sh", "-c", $"{daemon} {worker} exit 7").WaitAsync(Eventually.Deadline);
+        Shell.Ran ran = await RunAsync(server, "lock", "job", "--ttl", "1h", "--", "sh", "-c", script).WaitAsync(Eventually.Deadline);
 
-        Assert.Equal(7, ran.Code);
-        Assert.True(File.Exists(directory.PathOf("done")));
+        Assert.Equal((7, "DELETE"), (ran.Code, server.Requests[^1].Method));
+        await AssertDaemonRunsAsync(directory);
+    }
+
+    [Fact]
+    public async Task Lock_Terminated_TellsTheCommandAndKeepsTheLockUntilItEnds()
+    {
+        using var server = new ScriptedServer(Granted);
+        const string Script = "trap 'exit 7' TERM; while :; do kill -TERM $PPID; sleep 1; done";
+
+        (int code, _) = await ServerProcess.KvctlAsync("--endpoints", server.Endpoint.ToString(), "lock", "job", "--ttl", "1h", "--", "sh", "-c", Script);
+
+        Assert.Equal((7, "DELETE"), (code, server.Requests[^1].Method));
     }
 
     [Fact]
@@ -139,6 +167,12 @@ public sealed class LockCommandTests
         using var server = new ScriptedServer(Granted);
 
         (await RunAsync(server, ["lock", "job", .. command.Split(' ')])).AssertReports(code, said);
+    }
+
+    private static async Task AssertDaemonRunsAsync(TempDirectory directory)
+    {
+        await File.WriteAllTextAsync(directory.PathOf("ping"), "");
+        await Eventually.HoldsAsync("the daemon answers", () => File.Exists(directory.PathOf("pong")));
     }
 
     private static Task<Shell.Ran> RunAsync(ScriptedServer server, params string[] args) =>
