@@ -54,6 +54,9 @@ public sealed record NodeStatus(
     /// <summary>The health checks that fail on this node, the gravest first; absent if all pass.</summary>
     public IReadOnlyList<HealthProblem>? Problems { get; init; }
 
+    /// <summary>What <c>kvctl doctor</c> advises for this node; absent if nothing. Unlike <see cref="Problems"/>, advice is in no probe or metric.</summary>
+    public IReadOnlyList<HealthProblem>? Advice { get; init; }
+
     /// <summary>The five clients with the most requests in this node's fair queues; absent if no request is queued. Only callers with the <c>metrics</c>
     /// permission see this field.</summary>
     public IReadOnlyList<QueuedClient>? Queued { get; init; }

@@ -1,6 +1,8 @@
 using RaftStore.Cluster.Bootstrap;
 using RaftStore.Contracts;
+using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Raft.Membership;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Backup;
@@ -28,6 +30,26 @@ internal sealed class HealthService(
     /// <summary>How long a probe waits for other nodes, in milliseconds. It is short, because probes time out quickly.</summary>
     public const int ProbeTimeoutMs = 1000;
 
+    /// <summary>An SSD syncs within a few milliseconds, and a cloud volume within about ten.</summary>
+    private const long SlowSyncUs = 25_000;
+
+    /// <summary>Advice begins at this fraction of a limit, so that the operator has time to react.</summary>
+    private const double HighUse = 0.8;
+
+    /// <summary>A busy node with a full store is expected to use most of its memory budget.</summary>
+    private const double HighMemoryUse = 0.95;
+
+    /// <summary>The same threshold as in the alert for nearly full prefixes.</summary>
+    private const double HighPrefixUse = 0.9;
+
+    /// <summary>A few queued requests of one client are normal during a burst.</summary>
+    private const int ManyQueued = 10;
+
+    private const string FreeMemory = "Raise its --max-memory, or delete keys. kvctl status --wide shows what uses the memory.";
+
+    private const string MakeSpace = "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
+        + "--quota also counts the history, until you compact it.";
+
     private const string CorrectAddresses = "Find out which cluster has your data. Stop the nodes of the other, or correct the addresses. "
         + "See 'Another cluster' in docs/health.md.";
 
@@ -49,9 +71,8 @@ internal sealed class HealthService(
             "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST)."),
         new("disk_io", Degraded, FindStuckDisk, "Look for errors in dmesg, and check that the volume is attached. If the disk is broken, replace the member."),
         new("disk_space", Degraded, FindFullDisk, "Enlarge the disk, or delete keys and run kvctl compact. Never remove files from the data directory."),
-        new("memory", Degraded, FindLowMemory, "Raise its --max-memory, or delete keys. kvctl status --wide shows what uses the memory."),
-        new("quota", Degraded, FindFullStore, "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them). "
-            + "--quota also counts the history, until you compact it. If the cluster is read-only, then run kvctl settings set readOnly=0."),
+        new("memory", Degraded, FindLowMemory, FreeMemory),
+        new("quota", Degraded, FindFullStore, $"{MakeSpace} If the cluster is read-only, then run kvctl settings set readOnly=0."),
         new("peer_addresses", Warning, () => FindForeignNodes(isOutnumbered: false), CorrectAddresses),
         new("audit_log", Warning, FindAuditFailure, "Check its path, its permissions, and its disk or its reader. The node resumes by itself."),
         new("backups", Warning, FindFailingBackups,
@@ -70,18 +91,46 @@ internal sealed class HealthService(
 
     /// <summary>The checks that fail now, the gravest first. Never waits.</summary>
     /// <param name="showsDetails">False for a caller who may not see paths and addresses.</param>
-    public List<HealthProblem> FindProblems(bool showsDetails)
-    {
-        List<HealthProblem> problems = [];
-        foreach (HealthCheck check in Checks)
-        {
-            if (check.Find() is { } fault)
-            {
-                problems.Add(check.Describe(fault, showsDetails));
-            }
-        }
+    public List<HealthProblem> FindProblems(bool showsDetails) => Run(Checks, showsDetails);
 
-        return problems;
+    /// <summary>What is fine on a developer's machine, but a risk in production. These rows are not among <see cref="Checks"/>, so they fail no probe and fire
+    /// no alert. Never waits.</summary>
+    /// <param name="status">The status that this node is about to report.</param>
+    /// <param name="showsDetails">False for a caller who may not see paths and addresses.</param>
+    public List<HealthProblem> FindAdvice(Contracts.NodeStatus status, bool showsDetails)
+    {
+        ConnectionUse connections = status.Connections!;
+        bool lacksFiles = connections.LimitedBy == "open-files";
+        string limit = lacksFiles ? "limit on open files (LimitNOFILE or ulimit -n)" : $"--{connections.LimitedBy}";
+        MemoryUse memory = status.Memory!;
+        long syncUs = status.SyncLatency!.P99Us;
+        HealthCheck[] rows =
+        [
+            Advise("sync", syncUs > SlowSyncUs, $"The node needs {syncUs / 1000} ms to sync its log (99th percentile), and writes wait for a majority's syncs",
+                "Put the data directory on an SSD, and keep other heavy writers off that disk. iostat -x 1 shows its load."),
+            Advise("limits", connections.Open >= connections.Limit * HighUse, $"The node has {connections.Open} of {connections.Limit} client connections",
+                $"Look for a client that leaks connections, or raise its {limit}."),
+            Advise("limits", lacksFiles, $"The node may open too few files, so it allows only {connections.Limit} client connections",
+                $"Raise its {limit} to 65536, and restart it."),
+            new("limits", Warning, () => FindGreedyClient(status),
+                "Other clients still get their share. Make that client send fewer requests at once, or see docs/overload.md."),
+            Advise("limits", IsStoreFilling(), "The store uses 80 % of its quota, or more", MakeSpace),
+            Advise("limits", node.View?.Table<QuotasView>().All.Any(IsNearlyFull) == true, "A prefix is at or near its quota",
+                "See kvctl quota list. Delete keys under the prefix, or raise its quota with kvctl quota set."),
+            Advise("memory", status.HasMemory == true && memory.UsedBytes >= memory.LimitBytes * HighMemoryUse,
+                $"The node uses {memory.UsedBytes >> 20} MiB of its memory budget of {memory.LimitBytes >> 20}", FreeMemory),
+            Advise("memory", node.IsReadReplica && memory.MaxQuotaBytes < status.Quota?.LimitBytes * HighUse,
+                "The read replica has too little memory for the quota. It stops serving if the store outgrows it",
+                "Restart it with as much --max-memory as the voters have."),
+            new("certificates", Warning, () => FindPlaintext(status), "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/tls.md."),
+            Advise("backups", backups is null, "Automatic backups are off",
+                "Start every member with the same --backup-to. Replication does not protect against a mistaken delete."),
+            Advise("backups", status.Role == "leader" && backups is { LastSuccess: null }, "No backup has succeeded yet",
+                "Look for the reason in its log. Meanwhile, run kvctl snapshot save."),
+        ];
+        return Run(rows, showsDetails);
+
+        static HealthCheck Advise(string name, bool applies, string text, string remedy) => new(name, Warning, () => applies ? new(text) : null, remedy);
     }
 
     /// <summary>True if no check takes the node out of service now. Never waits.</summary>
@@ -119,6 +168,44 @@ internal sealed class HealthService(
         }
 
         return null;
+    }
+
+    private static List<HealthProblem> Run(IEnumerable<HealthCheck> checks, bool showsDetails)
+    {
+        List<HealthProblem> problems = [];
+        foreach (HealthCheck check in checks)
+        {
+            if (check.Find() is { } fault)
+            {
+                problems.Add(check.Describe(fault, showsDetails));
+            }
+        }
+
+        return problems;
+    }
+
+    private static HealthFault? FindGreedyClient(Contracts.NodeStatus status) => status.Queued is [{ Waiting: >= ManyQueued } most, ..]
+        ? new("The node is overloaded", $"{most.Waiting} requests of {most.Client} wait in its queue for {most.Level}") : null;
+
+    private static bool IsNearlyFull(PrefixQuota quota) => quota.UsedBytes >= quota.MaxBytes * HighPrefixUse || quota.UsedKeys >= quota.MaxKeys * HighPrefixUse;
+
+    /// <summary>A fuller store fails the check <c>quota</c>.</summary>
+    private bool IsStoreFilling() => node.View is { } view && QuotaUsage.Of(view, settings.QuotaBytes) is { Percent: >= HighUse * 100, IsNearlyFull: false };
+
+    private HealthFault? FindPlaintext(Contracts.NodeStatus status)
+    {
+        List<string> exposed = [];
+        Member? self = node.Members?.Find(node.Id);
+        foreach ((string purpose, string? url) in new[] { ("clients", self?.ClientAddress), ("nodes", $"tcp://{self?.PeerAddress}") })
+        {
+            if (Uri.TryCreate(url, UriKind.Absolute, out Uri? address) && address is { Host.Length: > 0, IsLoopback: false }
+                && status.Certificates!.All(one => one.For != purpose))
+            {
+                exposed.Add($"{purpose} at {address.Authority}");
+            }
+        }
+
+        return exposed.Count == 0 ? null : new("The node serves without TLS", string.Join(", ", exposed));
     }
 
     private HealthFault? FindCorruption() =>

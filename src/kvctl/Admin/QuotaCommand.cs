@@ -13,7 +13,7 @@ internal static class QuotaCommand
 
     /// <summary>The higher of the byte usage and the key usage, in percent of the limit, rounded down. A quota with a limit of 0 is always reported as 100 %
     /// used.</summary>
-    public static long PercentOf(PrefixQuotaInfo quota)
+    private static long PercentOf(PrefixQuotaInfo quota)
     {
         return Math.Max(Percent(quota.UsedBytes, quota.MaxBytes), Percent(quota.UsedKeys, quota.MaxKeys));
 
@@ -21,7 +21,7 @@ internal static class QuotaCommand
     }
 
     /// <summary>Formats the prefix as an argument for <c>quota set</c>.</summary>
-    public static string NameOf(PrefixQuotaInfo quota) => quota.Prefix is null ? $"--base64 {quota.Prefix64}" : quota.Prefix.Length == 0 ? "''" : quota.Prefix;
+    private static string NameOf(PrefixQuotaInfo quota) => quota.Prefix is null ? $"--base64 {quota.Prefix64}" : quota.Prefix.Length == 0 ? "''" : quota.Prefix;
 
     private static Command CreateSet()
     {

@@ -49,26 +49,7 @@ internal static class StatusCommand
             LearnerNotes.Print(session, view.Cluster);
         }
 
-        var reports = view.Rows.SelectMany(row => row.Status?.Problems ?? [], (row, problem) => (row.Name, Problem: problem));
-        foreach (IGrouping<HealthProblem, string?> names in reports.GroupBy(report => report.Problem, report => report.Name))
-        {
-            session.Note($"{names.Key.Check} on {string.Join(", ", names)}: {names.Key.Message} {names.Key.Remedy}");
-        }
-
-        if (view.PendingUpgrade is var (state, advice))
-        {
-            session.Note($"{state} {advice}");
-        }
-
-        int code = Diagnose(session, view);
-        if (view.ForeignNodes.Count == 0)
-        {
-            return code;
-        }
-
-        session.Note($"{ClusterView.Describe(view.ForeignNodes)}. Correct the endpoints"
-            + (session.ClusterId is null ? ", or say which cluster you mean with --cluster-id" : ""));
-        return code == ExitCode.Ok && session.ClusterId is null ? ExitCode.Usage : code;
+        return Diagnose(session, view);
     }
 
     private static void PrintTable(Session session, ClusterView view, bool isWide)
@@ -121,36 +102,27 @@ internal static class StatusCommand
         { DataKeys: { } keys } => $"{keys.Current}; still on disk: {string.Join(", ", keys.Old!.Select(id => id == "none" ? "plaintext" : $"key {id}"))}",
     };
 
+    /// <summary>Says what is wrong, and returns the exit code. A cluster that serves gets 0, even if some of its members do not.</summary>
     private static int Diagnose(Session session, ClusterView view)
     {
-        if (view.Rows.Any(row => row.Status is { Phase: "quarantined" }))
+        foreach (Finding finding in Diagnosis.Faults(view))
+        {
+            string source = finding.Reporters is null ? "" : $"{finding.Check} on {finding.Reporters}: ";
+            session.Note($"{source}{finding.Message} {finding.Advice}");
+        }
+
+        if (view.Divergence is not null || view.Rows.Any(row => row.Status is { Phase: "quarantined" }))
         {
             return ExitCode.CheckFailed;
         }
 
-        if (view.Divergence is { } divergence)
-        {
-            session.Note($"the states of {divergence.One.Name} and {divergence.Other.Name} differ at applied index "
-                +
-                    $"{divergence.One.Status!.StateHash!.Index}: stop one of them, keep its data directory, and report this");
-            return ExitCode.CheckFailed;
-        }
-
-        if (view.Leader is not { Length: > 0 })
-        {
-            session.Note("there is no leader: the cluster serves only stale reads (--consistency stale)");
-            return ExitCode.Unavailable;
-        }
-
-        if (!view.HasReachableLeader)
-        {
-            session.Note($"the leader {view.Leader} does not respond; if a majority of the voters is up, they elect another one within seconds");
-            return ExitCode.Unavailable;
-        }
-
-        // The notes above have named the checks.
         bool isAnyInService = view.Rows.Any(row => row.Status is not (null or { Problems: [{ Impact: HealthImpacts.OutOfService }, ..] }));
-        return isAnyInService ? ExitCode.Ok : ExitCode.Unavailable;
+        if (view.Leader is not { Length: > 0 } || !view.HasReachableLeader || !isAnyInService)
+        {
+            return ExitCode.Unavailable;
+        }
+
+        return view.ForeignNodes.Count > 0 && session.ClusterId is null ? ExitCode.Usage : ExitCode.Ok;
     }
 
     private static string[] Headings(ClusterView view) =>

@@ -33,32 +33,29 @@ internal static class DebugCommand
             throw new UsageException($"'{path}' exists already; name a new file");
         }
 
-        using NodeDiagnosticsClient reader = new(session);
-        ClusterDiagnostics cluster = await ClusterDiagnostics.GatherAsync(session, reader, cancellationToken);
-        if (!cluster.View.HasReachableNode)
+        ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+        if (!view.HasReachableNode)
         {
-            session.Note("debug bundle: " + cluster.View.DescribeUnreachable(session));
+            session.Note("debug bundle: " + view.DescribeUnreachable(session));
             return ExitCode.Unavailable;
         }
 
-        cluster = cluster with
-        {
-            Nodes = [.. cluster.Nodes.Select(Redact)],
-            Quotas = [.. cluster.Quotas.Select(quota => quota with { Prefix = "(redacted)" })],
-        };
-        DoctorReport diagnosis = new(cluster);
-        DebugBundleFile[][] ofNodes = await Task.WhenAll(cluster.Nodes.Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));
+        view = new ClusterView(view.ClusterId, view.Cluster, [.. view.Rows.Select(Redact)], view.ForeignNodes);
+        DoctorReport diagnosis = new(view);
+        using NodeDiagnosticsClient reader = new(session);
+        DebugBundleFile[][] ofNodes = await Task.WhenAll(
+            view.Rows.Where(row => row.Status is not null).Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));
         DebugBundleFile[] parts =
         [
             DebugBundleFile.Text("doctor.txt", diagnosis.ToText(int.MaxValue)),
             DebugBundleFile.Text("doctor.json", diagnosis.ToJson()),
-            DebugBundleFile.Of("cluster.json", new(cluster.View.Cluster, Status: 0), ApiJson.Default.ClusterStatus),
+            DebugBundleFile.Of("cluster.json", new(view.Cluster, Status: 0), ApiJson.Default.ClusterStatus),
             .. ofNodes.SelectMany(node => node),
         ];
-        string[] missing = [.. cluster.View.Rows.Where(row => row.Status is null).Select(row => $"{row.Name ?? row.Address}: no response"),
+        string[] missing = [.. view.Rows.Where(row => row.Status is null).Select(row => $"{row.Name ?? row.Address}: no response"),
             .. parts.Where(part => part.Reply.Body is null).Select(part => $"{part.Name}: {part.Reply.Failure}")];
         string? version = typeof(DebugCommand).Assembly.GetName().Version?.ToString(fieldCount: 3);
-        string manifest = Json.Line(new(cluster.Now, version, missing), DoctorJson.Default.ManifestOutput);
+        string manifest = Json.Line(new(DateTime.UtcNow, version, missing), DoctorJson.Default.ManifestOutput);
         byte[] archive = Pack(parts.Prepend(DebugBundleFile.Text("manifest.json", manifest)));
         if (pipe is null)
         {
@@ -71,22 +68,25 @@ internal static class DebugCommand
 
         Array.ForEach(missing, part => session.Note($"missing in the bundle: {part}"));
         session.Print(new(path), DoctorJson.Default.DebugOutput,
-            $"saved the diagnostics of {TextFormat.Count(cluster.Nodes.Count, "member")} to {pipe?.Name ?? path}\n");
+            $"saved the diagnostics of {TextFormat.Count(ofNodes.Length, "member")} to {pipe?.Name ?? path}\n");
         return ExitCode.Ok;
     }
 
-    /// <summary>Removes the backup location and the last backup error from a node's diagnostics. A backup location or a backup error may contain credentials or
-    /// a signed URL.</summary>
-    private static NodeDiagnostics Redact(NodeDiagnostics node)
+    /// <summary>Removes the error from a failing check of the backups, because it may contain credentials or a signed URL.</summary>
+    private static MemberRow Redact(MemberRow row)
     {
-        node = node with { Status = node.Status with { Problems = node.Status.Problems?.Select(WithoutBackupError).ToArray() } };
-        return node.Backups.Body is not { } backups ? node
-            : node with { Backups = node.Backups with { Body = backups with { Target = Hide(backups.Target), LastError = Hide(backups.LastError) } } };
-
-        static string? Hide(string? text) => string.IsNullOrEmpty(text) ? text : "(redacted)";
+        return row.Status is { Problems: { } problems } ? row with { Status = row.Status with { Problems = [.. problems.Select(WithoutBackupError)] } } : row;
 
         static HealthProblem WithoutBackupError(HealthProblem problem) =>
             problem.Check == "backups" && problem.Message.Split(':') is [var text, _, ..] ? problem with { Message = $"{text}: (redacted)." } : problem;
+    }
+
+    /// <summary>Removes the backups' location and last error, for the same reason.</summary>
+    private static NodeHttpResponse<BackupStatus> Redact(NodeHttpResponse<BackupStatus> reply)
+    {
+        return reply.Body is { } backups ? reply with { Body = backups with { Target = Hide(backups.Target), LastError = Hide(backups.LastError) } } : reply;
+
+        static string? Hide(string? text) => string.IsNullOrEmpty(text) ? text : "(redacted)";
     }
 
     /// <summary>Removes the quota metrics, because their labels contain key prefixes.</summary>
@@ -98,17 +98,19 @@ internal static class DebugCommand
 
     /// <param name="number">A number that makes the node's folder name unique. During a replacement, two members have the same name.</param>
     private static async Task<DebugBundleFile[]> ReadNodeAsync(
-        NodeDiagnosticsClient reader, NodeDiagnostics node, int number, CancellationToken cancellationToken)
+        NodeDiagnosticsClient reader, MemberRow node, int number, CancellationToken cancellationToken)
     {
-        string folder = $"members/{number}-{string.Concat(node.Name.Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";
+        string folder = $"members/{number}-{string.Concat((node.Name ?? "").Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";
+        Uri endpoint = node.Endpoint!;
+        NodeHttpResponse<BackupStatus> backups = await reader.GetAsync(endpoint, "/v1/backups", ApiJson.Default.BackupStatus, cancellationToken);
         return
         [
             DebugBundleFile.Of($"{folder}/status.json", new(node.Status, Status: 200), ApiJson.Default.NodeStatus),
-            DebugBundleFile.Of($"{folder}/backups.json", node.Backups, ApiJson.Default.BackupStatus),
-            DebugBundleFile.Of($"{folder}/events.json", await reader.GetAsync(node.Endpoint, "/v1/events", ApiJson.Default.ClusterEventList, cancellationToken),
+            DebugBundleFile.Of($"{folder}/backups.json", Redact(backups), ApiJson.Default.BackupStatus),
+            DebugBundleFile.Of($"{folder}/events.json", await reader.GetAsync(endpoint, "/v1/events", ApiJson.Default.ClusterEventList, cancellationToken),
                 ApiJson.Default.ClusterEventList),
-            new($"{folder}/settings.json", await reader.GetAsync(node.Endpoint, "/v1/cluster/settings?consistency=stale", cancellationToken)),
-            new($"{folder}/metrics.txt", WithoutPrefixes(await reader.GetAsync(node.Endpoint, "/metrics", cancellationToken))),
+            new($"{folder}/settings.json", await reader.GetAsync(endpoint, "/v1/cluster/settings?consistency=stale", cancellationToken)),
+            new($"{folder}/metrics.txt", WithoutPrefixes(await reader.GetAsync(endpoint, "/metrics", cancellationToken))),
         ];
     }
 

@@ -9,26 +9,29 @@ internal static class DoctorCommand
     public static Command Create()
     {
         var strict = new FlagOption("--strict", "Exit with 6 for warnings too.");
-        var command = new Command("doctor", "Finds problems in the cluster. Shows the health checks that fail on any member, and checks zones, agreement, "
-            + "versions, sync time, clocks, limits, memory, certificates and backups. It says what to do about each problem, changes nothing and "
-            + "needs no quorum. Exits with 6 if it finds an error, and with 4 if no node responds.")
+        var command = new Command("doctor", "Finds problems in the cluster. Shows the faults that status shows, and adds advice for production about zones, "
+            + "timeouts, sync time, clocks, limits, memory, TLS and backups. It says what to do about each problem, changes nothing and needs no quorum. "
+            + "Exits with 6 if it finds an error, and with 4 if no node responds.")
         {
             strict,
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            using NodeDiagnosticsClient reader = new(session);
-            ClusterDiagnostics cluster = await ClusterDiagnostics.GatherAsync(session, reader, cancellationToken);
-            DoctorReport diagnosis = new(cluster);
-            if (!cluster.View.HasReachableNode && !session.IsJson)
+            ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+            if (!view.HasReachableNode && !session.IsJson)
             {
-                session.Note("doctor: " + cluster.View.DescribeUnreachable(session));
+                session.Note("doctor: " + view.DescribeUnreachable(session));
                 return ExitCode.Unavailable;
             }
 
-            session.Print(session.IsJson ? diagnosis.ToJson() : diagnosis.ToText(session.Io.WrapWidth));
-            return !cluster.View.HasReachableNode ? ExitCode.Unavailable
-                : diagnosis.Verdict >= (strict.GetValue(session) ? Severity.Warning : Severity.Error) ? ExitCode.CheckFailed : ExitCode.Ok;
+            DoctorReport report = new(view);
+            session.Print(session.IsJson ? report.ToJson() : report.ToText(session.Io.WrapWidth));
+            if (!view.HasReachableNode)
+            {
+                return ExitCode.Unavailable;
+            }
+
+            return report.Findings.Any(finding => finding.IsError || strict.GetValue(session)) ? ExitCode.CheckFailed : ExitCode.Ok;
         });
         return command;
     }

@@ -4,7 +4,7 @@ namespace RaftStore.Kvctl.Doctor;
 
 internal sealed record DoctorOutput(string Verdict, string? ClusterId, IEnumerable<FindingOutput> Findings);
 
-internal sealed record FindingOutput(string Check, string Severity, string? Member, string Message, string? Advice);
+internal sealed record FindingOutput(string Check, string Severity, string? Member, string Message, string Advice);
 
 internal sealed record DebugOutput(string File);
 

@@ -146,13 +146,27 @@ internal sealed class ClusterView(string? clusterId, ClusterStatus? cluster, IRe
 
             try
             {
-                return new StatusResponse(endpoint, await client.Maintenance.StatusAsync(endpoint, cancellationToken));
+                DateTime sent = DateTime.UtcNow;
+                NodeStatus status = await client.Maintenance.StatusAsync(endpoint, cancellationToken);
+                return new StatusResponse(endpoint, status, ClockAhead: OffsetOf(status.Time?.ToUniversalTime() ?? sent, sent));
             }
             catch (RaftStoreException failure)
             {
                 return new StatusResponse(endpoint, null, failure);
             }
         }));
+
+    /// <summary>The node read its clock between the request and now, so only a time outside that span proves an offset.</summary>
+    private static TimeSpan OffsetOf(DateTime reported, DateTime sent)
+    {
+        if (reported < sent)
+        {
+            return reported - sent;
+        }
+
+        DateTime now = DateTime.UtcNow;
+        return reported > now ? reported - now : TimeSpan.Zero;
+    }
 
     private static bool IsRejection(RaftStoreException? failure) =>
         failure is { Status: 401 or 403 } or { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } };
@@ -198,7 +212,10 @@ internal sealed class ClusterView(string? clusterId, ClusterStatus? cluster, IRe
             StatusResponse? response = left.Find(candidate => candidate.Is(member))
                 ?? left.Find(candidate => candidate.Status is null && AddressOf(member)?.Authority == candidate.Endpoint.Authority);
             left.RemoveAll(candidate => candidate == response || candidate.Is(member));
-            rows.Add(new MemberRow(member.Name, response?.Endpoint ?? AddressOf(member), response?.Status, member, isFromLeader, response?.Failure));
+            rows.Add(new MemberRow(member.Name, response?.Endpoint ?? AddressOf(member), response?.Status, member, isFromLeader, response?.Failure)
+            {
+                ClockAhead = response?.ClockAhead ?? default,
+            });
         }
 
         foreach (StatusResponse response in left)
@@ -219,7 +236,7 @@ internal sealed class ClusterView(string? clusterId, ClusterStatus? cluster, IRe
             ? origin
             : null;
 
-    private sealed record StatusResponse(Uri Endpoint, NodeStatus? Status, RaftStoreException? Failure = null)
+    private sealed record StatusResponse(Uri Endpoint, NodeStatus? Status, RaftStoreException? Failure = null, TimeSpan ClockAhead = default)
     {
         /// <summary>Whether this response came from the given member. A node that is still starting is matched by name, because it does not report its id
         /// yet.</summary>
@@ -240,6 +257,9 @@ internal sealed record ForeignNode(string Address, string ClusterId);
 /// <param name="Failure">Why the member did not respond; null if it responded or was not queried.</param>
 internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status, ClusterMember? Member, bool IsFromLeader, RaftStoreException? Failure)
 {
+    /// <summary>How far the member's clock is ahead of this machine's, at least; negative if it is behind.</summary>
+    public TimeSpan ClockAhead { get; init; }
+
     /// <summary>The member's program version. For a member that is down, this property returns the version that its peers last saw.</summary>
     public string? Version => Status?.Version ?? Member?.Version;
 

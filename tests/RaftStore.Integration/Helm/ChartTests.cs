@@ -324,7 +324,7 @@ public sealed class ChartTests : IAsyncDisposable
         await _kubernetes.StartAsync();
         await _kubernetes.RunAsync(BackupValues);
         await UpgradeAsync("replicas=1 -f values.yaml");
-        await PrintsAsync("The last backup to /backups is", "doctor");
+        await PrintsAsync(".snap.enc-", "backup", "list");
         long revision = (long)JsonNode.Parse(await KvctlAsync(0, "put", "k", "kept", "-o", "json"))!["revision"]!;
         await KvctlAsync(0, "del", "k");
         await PrintsAsync($"a backup every 10m, archived up to revision {revision + 1}\n", "backup", "list");
@@ -335,7 +335,7 @@ public sealed class ChartTests : IAsyncDisposable
 
         await HasVotersAsync("1 2 3");
         Assert.Equal("kept", await KvctlAsync(2, "get", "k"));
-        await PrintsAsync("The last backup to /backups is", "doctor");
+        await PrintsAsync(".snap.enc-", "backup", "list");
     }
 
     public ValueTask DisposeAsync() => _kubernetes.DisposeAsync();

@@ -22,14 +22,14 @@ public sealed class DoctorTests : IDisposable
         string token = await PlantAsync(cluster, node);
         await File.WriteAllTextAsync(_tokenFile, token);
 
-        await PrintsAsync("n1, n2, n3 have the same state hash", "with rules version", "The clocks of n1, n2, n3 differ by");
+        await PrintsAsync("n1, n2, n3: Automatic backups are off.", "0 errors");
         Dictionary<string, string> healthy = await BundleAsync("healthy");
         JsonElement members = JsonSerializer.Deserialize<JsonElement>(healthy["raftstore-debug/cluster.json"]).GetProperty("members");
         Assert.All(members.EnumerateArray(), member => Assert.NotEmpty(member.Text("version")!));
 
         cluster.Nodes[1].Kill();
         cluster.Nodes[2].Kill();
-        Assert.Equal(6, await PrintsAsync("no quorum: 1 of 3 voters respond", "n3 does not respond", "kvctl member replace n3 --peer ", "The store uses"));
+        Assert.Equal(6, await PrintsAsync("no quorum: 1 of 3 voters respond", "n3 does not respond", "kvctl member replace n3 --peer ", "backups are off"));
         Dictionary<string, string> alone = await BundleAsync("alone");
 
         Assert.Contains("raftstore_store_keys", alone["raftstore-debug/members/1-n1/metrics.txt"]);

@@ -54,6 +54,17 @@ public sealed class ReadReplicaTests : IAsyncDisposable
 
     // Defect: it forwarded writes, which were applied but reported as unknown.
     [Fact]
+    public async Task ReadReplica_SmallerThanTheVoter_AdvisesMoreMemory()
+    {
+        await StartVoterAsync();
+
+        RaftStoreServer replica = await ReadyAsync(await StartAsync("r", new(), memoryBytes: 192 << 20));
+
+        await Eventually.HoldsAsync("the replica advises it", async () =>
+            (await _client.GetStringAsync(new Uri(replica.ClientUrls[0], "/v1/status"))).Contains("as much --max-memory as the voters have"));
+    }
+
+    [Fact]
     public async Task ReadReplica_ShortOfMemory_RefusesRequestsUntilItHasMore()
     {
         await StartVoterAsync();

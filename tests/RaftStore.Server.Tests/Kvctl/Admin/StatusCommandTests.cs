@@ -97,7 +97,7 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(one, "status");
 
-        Assert.Equal((4, "kvctl: there is no leader: the cluster serves only stale reads (--consistency stale)"), (ran.Code, ran.Error.TrimEnd()));
+        ran.AssertReports(4, "The cluster has no leader, so it serves only stale reads.");
         Assert.Contains("no leader", ran.Text);
     }
 
@@ -158,7 +158,7 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(one, "status");
 
-        ran.AssertReports(6, "the states of n1 and n2 differ at applied index 1000");
+        ran.AssertReports(6, "The states of n1 and n2 differ at applied index 1000");
     }
 
     [Fact]

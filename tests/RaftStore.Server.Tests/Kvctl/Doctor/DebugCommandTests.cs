@@ -17,7 +17,7 @@ public sealed class DebugCommandTests : IDisposable
     public async Task Bundle_SecretsInResponses_AreLeftOut()
     {
         _cluster.UnknownFields = ",\"hottestKey\":\"PLANTED\"";
-        _cluster.Quota = _cluster.Quota with { MaxKeys = 1, Prefix = "PLANTED" };
+        _cluster.QuotaPrefix = "PLANTED";
         _cluster.Backups = _ => FakeCluster.BackupsOf(TimeSpan.Zero, ",\"lastError\":\"PUT /b?X-Amz-Signature=PLANTED\"", "s3://id:PLANTED@bucket");
         _cluster.Second = status => status with { Problems = [new("backups", "warning", "Backups fail: cannot list s3://id:PLANTED@bucket.", "Mend it.")] };
 

@@ -38,31 +38,15 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning zones: The cluster has not recorded the --zone"] = Second(status => status with { Zone = "b" }),
         ["warning zones: Not a."] = Zones("Not a.", new ZoneStatus("a", 3, SurvivesLoss: false)),
         ["warning zones: Not now."] = Zones("Not now.", new ZoneStatus("a", 1, SurvivesLoss: true, SurvivesLossNow: false)),
-        ["error agreement: The states differ at applied index 50000: n1, n3 against n2"] = Second(status => status with { StateHash = new(50_000, "bb") }),
+        ["error agreement: The states of n1 and n2 differ at applied index 50000"] = Second(status => status with { StateHash = new(50_000, "bb") }),
         ["warning agreement: The heartbeat intervals and election timeouts differ"] = Second(status => status with { Timeouts = new(500, 5000) }),
         ["warning versions: The members run different versions"] = Second(status => status with { Version = "1.1.0" }),
         ["warning versions: The upgrade is not finalized"] = cluster => cluster.Every = status => status with { MaxRulesVersion = 5 },
-        ["warning sync: n2 needs 40 ms"] = Second(status => status with { SyncLatency = new(1, 40_000, 40_000) }),
-        ["error sync: n2 needs 600 ms"] = Second(status => status with { SyncLatency = new(1, 600_000, 600_000) }),
-        ["warning clock: The clock of n2 is 3 hours behind"] = Second(status => status with { Time = DateTime.UtcNow.AddHours(-3.5) }),
-        ["warning clock: The clock of this machine is 3 hours behind"] = cluster => cluster.Every = one => one with { Time = DateTime.UtcNow.AddHours(3.5) },
-        ["warning limits: n2 has 900 client connections"] = Second(status => status with { Connections = new(900, 1000, "max-memory") }),
-        ["warning limits: n2 is overloaded: 90 requests of account ci"] = Second(status => status with { Queued = [new("account ci", "writes", 90)] }),
-        ["warning limits: n2 may open too few files"] = Second(status => status with { Connections = new(1, 800, "open-files") }),
-        ["warning limits: The store uses 85 %"] = Second(status => status with { Quota = new(900, 50, 1000) }),
-        ["warning limits: Prefixes at or near their quota: tenant/ (90 %)."] = cluster => cluster.Quota = cluster.Quota with { MaxKeys = 10 },
-        ["skipped limits: The size of the store is hidden"] = cluster => cluster.Every = status => status with { Quota = new(LimitBytes: 1000) },
+        ["warning clock: The clock of n2 is 12"] = Second(status => status with { Time = DateTime.UtcNow.AddHours(-3.5) }),
+        ["warning clock: The clock of n2 is 36"] = Second(status => status with { Time = DateTime.UtcNow.AddSeconds(3690) }),
         ["error memory: n2 has too little memory"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { TooSmall = true } : one,
-        ["warning memory: The read replica n2 has memory for"] = SecondAsReplica(status => status with { Memory = new(1, 256 << 20, MaxQuotaBytes: 500) }),
-        ["warning memory: n2 uses 1000 MiB"] = Second(status => status with { Memory = new(1000 << 20, 1 << 30) }),
         ["warning memory: n2 has a memory budget of 256 MiB"] = Second(status => status with { Memory = new(1, 256 << 20) }),
-        ["warning certificates: n2 serves nodes at db:7500 without"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Peer = "db:7500" } : one,
-        ["warning backups: Automatic backups are off."] = cluster => cluster.Backups = _ => Reply.Json(200, "{}"),
-        ["warning backups: Automatic backups are off on n2"] = SecondBackups(Reply.Json(200, "{}")),
-        ["warning backups: No backup has succeeded"] = cluster => cluster.Backups = _ => Reply.Json(200, """{"target":"/b","intervalMs":1000}"""),
-        ["skipped backups: The backups of n2 are unknown: its version is too old"] = SecondBackups(Reply.Problem(404, "not-found", outcome: null)),
-        ["skipped backups: The backups of n2 are unknown: permission denied"] = SecondBackups(Reply.Problem(403, "forbidden", outcome: null)),
-        ["skipped clock: No member reported"] = cluster => cluster.Every = status => status with { Time = null },
+        ["warning backups: n2: They are off."] = Second(Advised),
     };
 
     private readonly FakeCluster _cluster = new();
@@ -72,18 +56,25 @@ public sealed class DoctorCommandTests : IDisposable
     public void Dispose() => _cluster.Dispose();
 
     [Fact]
-    public async Task Doctor_HealthyCluster_PassesEveryRowOfTheChecklistAndOnlyReads()
+    public async Task Doctor_HealthyCluster_FindsNothingAndOnlyReads()
     {
-        string[] page = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, "docs", "production-checklist.md"));
-        string[] checklist = [.. page.Where(line => line.StartsWith("| `")).Select(line => line.Split('`')[1])];
-
         Shell.Ran ran = await _cluster.RunAsync("doctor", "--strict");
 
-        ran.AssertOk();
-        Assert.NotEmpty(checklist);
-        Assert.Equal(checklist,
-            ran.Text.Split('\n').Where(line => line.StartsWith("ok ")).Select(line => line[2..].TrimStart().Split(' ')[0]));
+        Assert.Equal((0, "cluster 000000000000000c, leader n1, term 4\n\n0 errors, 0 warnings\n"), (ran.Code, ran.Text));
         Assert.All(_cluster.Requests, request => Assert.Equal("GET", request.Method));
+    }
+
+    [Fact]
+    public async Task Status_FaultAndAdvice_SaysWhatDoctorSaysOfTheFaultOnly()
+    {
+        _cluster.Listed = one => one.Id == "3" ? one with { Stalled = true } : one;
+        _cluster.Second = Advised;
+
+        Shell.Ran status = await _cluster.RunAsync("status");
+        JsonElement[] findings = [.. JsonElement.Parse((await _cluster.RunAsync("doctor", "-o", "json")).Text).Items("findings")];
+
+        Assert.Equal(["members", "backups"], findings.Select(finding => finding.Text("check")));
+        Assert.Equal((0, $"kvctl: {findings[0].Text("message")} {findings[0].Text("advice")}"), (status.Code, status.Error.TrimEnd()));
     }
 
     [Theory]
@@ -96,7 +87,7 @@ public sealed class DoctorCommandTests : IDisposable
 
         Assert.StartsWith(expected, Assert.Single(ProblemsIn(ran)));
         Assert.Equal(expected.StartsWith("error") ? 6 : 0, ran.Code);
-        Assert.Equal(expected.StartsWith("skipped") ? 0 : 6, (await _cluster.RunAsync("doctor", "--strict")).Code);
+        Assert.Equal(6, (await _cluster.RunAsync("doctor", "--strict")).Code);
     }
 
     [Fact]
@@ -160,11 +151,10 @@ public sealed class DoctorCommandTests : IDisposable
         Assert.Equal(0, ran.Code);
     }
 
-    /// <summary>The findings that are not ok. Each must say what to do.</summary>
+    /// <summary>The findings. Each must say what to do.</summary>
     private static string[] ProblemsIn(Shell.Ran ran)
     {
-        JsonElement[] found = [.. JsonSerializer.Deserialize<JsonElement>(ran.Text).Items("findings")
-            .Where(finding => finding.Text("severity") != "ok")];
+        JsonElement[] found = [.. JsonSerializer.Deserialize<JsonElement>(ran.Text).Items("findings")];
         Assert.All(found, finding => Assert.NotEmpty(finding.Text("advice")!));
         return [.. found.Select(finding => $"{finding.GetProperty("severity")} {finding.GetProperty("check")}: {finding.GetProperty("message")}")];
     }
@@ -184,6 +174,5 @@ public sealed class DoctorCommandTests : IDisposable
     private static Action<FakeCluster> SecondAsReplica(Func<NodeStatus, NodeStatus> change) => Second(status => change(status) with { Role = "learner" })
         + (cluster => cluster.Listed = one => one.Id == "2" ? one with { ReadReplica = true } : one);
 
-    private static Action<FakeCluster> SecondBackups(Reply reply) =>
-        cluster => cluster.Backups = number => number == 2 ? reply : FakeCluster.BackupsOf(TimeSpan.Zero);
+    private static NodeStatus Advised(NodeStatus status) => status with { Advice = [new("backups", HealthImpacts.Warning, "They are off.", "Turn them on.")] };
 }

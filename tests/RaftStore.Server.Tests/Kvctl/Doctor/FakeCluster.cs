@@ -26,8 +26,8 @@ internal sealed class FakeCluster : IDisposable
     /// <summary>The response to <c>/v1/backups</c>, by the member's number.</summary>
     public Func<int, Reply> Backups { get; set; } = _ => BackupsOf(TimeSpan.FromMinutes(10));
 
-    /// <summary>The quota of the prefix <c>tenant/</c>.</summary>
-    public PrefixQuotaInfo Quota { get; set; } = new(UsedBytes: 89, UsedKeys: 9, MaxBytes: 100, Prefix: "tenant/");
+    /// <summary>A prefix that has a quota, and so appears in the metrics.</summary>
+    public string QuotaPrefix { get; set; } = "tenant/";
 
     /// <summary>More fields for every status, each with a leading comma.</summary>
     public string UnknownFields { get; set; } = "";
@@ -52,8 +52,7 @@ internal sealed class FakeCluster : IDisposable
         "/v1/status" => Reply.Json(200, JsonSerializer.Serialize(StatusOf(number), ApiJson.Default.NodeStatus)[..^1] + UnknownFields + "}"),
         "/v1/cluster" => Reply.Json(200, JsonSerializer.Serialize(Whole(Members()), ApiJson.Default.ClusterStatus)),
         "/v1/backups" => Backups(number),
-        "/v1/quotas" => Reply.Json(200, JsonSerializer.Serialize(new PrefixQuotaList(7, [Quota]), ApiJson.Default.PrefixQuotaList)),
-        "/metrics" => Reply.Json(200, $"raftstore_raft_term 4\nraftstore_prefix_quota_used_bytes{{prefix=\"{Quota.Prefix}\"}} 89\n"),
+        "/metrics" => Reply.Json(200, $"raftstore_raft_term 4\nraftstore_prefix_quota_used_bytes{{prefix=\"{QuotaPrefix}\"}} 89\n"),
         _ => Reply.Problem(403, "forbidden", outcome: null),
     };
 
@@ -72,13 +71,9 @@ internal sealed class FakeCluster : IDisposable
             Version = "1.0.0",
             RulesVersion = 4,
             MaxRulesVersion = 4,
-            Quota = new(UsedBytes: 900, HistoryBytes: 250, LimitBytes: 1000),
             Memory = new(100 << 20, 1 << 30),
-            SyncLatency = new(500, 2000, 900_000),
-            Certificates = [new("clients", DateTime.UtcNow.AddDays(300))],
             StateHash = new(50_000, "aa"),
             Time = DateTime.UtcNow,
-            Connections = new(10, 1000, "connection-limit"),
             Timeouts = new(100, 1000),
         });
         return number == 2 ? Second(status) : status;
