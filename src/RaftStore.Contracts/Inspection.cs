@@ -60,7 +60,8 @@ public sealed record LockList(IReadOnlyList<LockQueueInfo> Locks, bool More = fa
 /// <param name="Token">The holder's fencing token, which is the create revision of its key.</param>
 /// <param name="Waiting">The number of waiters.</param>
 /// <param name="Waiters">The first 10 waiters, in order.</param>
-public sealed record LockQueueInfo(string Name, long Token, LockClaimInfo Holder, long Waiting, IReadOnlyList<LockClaimInfo> Waiters);
+/// <param name="InQueue">True if this is only a place in the queue of a .NET semaphore or reader-writer lock, so its holder may still be waiting.</param>
+public sealed record LockQueueInfo(string Name, long Token, LockClaimInfo Holder, long Waiting, IReadOnlyList<LockClaimInfo> Waiters, bool? InQueue = null);
 
 /// <summary>The holder of a lock, or a waiter.</summary>
 /// <param name="Owner">The owner name from the request; may be empty. For an etcd client, the owner is the value stored in the client's lock key.</param>

@@ -6,7 +6,16 @@ namespace RaftStore.Services.Inspection;
 /// <summary>A lock that is held.</summary>
 /// <param name="Claimants">The holder, followed by the first few waiters.</param>
 /// <param name="Waiting">The total number of waiters.</param>
-internal sealed record HeldLock(string Name, IReadOnlyList<LockClaimant> Claimants, int Waiting);
+internal sealed record HeldLock(string Name, IReadOnlyList<LockClaimant> Claimants, int Waiting)
+{
+    /// <summary>True for the names that <c>RaftStore.DistributedLock</c> gives to the places in its queues (ADR 47).</summary>
+    public bool IsPlaceInQueue => Name.Split('/') switch
+    {
+        [.., var kind, _, { Length: 16 }] when kind.EndsWith("semaphores", StringComparison.Ordinal) => true,
+        [.., var kind, _, "r" or "u" or "w", { Length: 16 }] => kind.EndsWith("rwlocks", StringComparison.Ordinal),
+        _ => false,
+    };
+}
 
 /// <summary>The holder of a lock, or a waiter.</summary>
 /// <param name="Owner">The owner in the lock request. For a client that brought its own lease, as etcd's do, it is the value of the claim's key.</param>
@@ -36,7 +45,7 @@ internal static class HeldLocks
                 return locks;
             }
 
-            if (holder.Name.Length > LockClaim.MaxTextBytes || reader.View.Hides(LockClaim.RangeOf(holder.Name.Span)))
+            if (reader.View.Hides(LockClaim.RangeOf(holder.Name.Span)))
             {
                 continue;
             }
@@ -60,8 +69,12 @@ internal static class HeldLocks
         reader.View.Demand(LockClaim.RangeOf(name));
         LockIndex locks = reader.View.Locks;
         LockClaimant[] claimants = [.. locks.Queue(name).Take(MaxClaims).Select(claim => Describe(reader, claim))];
-        return claimants.Length == 0 ? null : new HeldLock(Encoding.UTF8.GetString(name), claimants, locks.QueueLength(name) - 1);
+        return claimants.Length == 0 ? null : new HeldLock(Shorten(name), claimants, locks.QueueLength(name) - 1);
     }
+
+    /// <summary>etcd's clients may choose names as long as keys, which would make a list huge.</summary>
+    private static string Shorten(ReadOnlySpan<byte> name) =>
+        name.Length > LockClaim.MaxTextBytes ? Encoding.UTF8.GetString(name[..LockClaim.MaxTextBytes]) + "…" : Encoding.UTF8.GetString(name);
 
     private static LockClaimant Describe(KvReader reader, LockClaim claim)
     {

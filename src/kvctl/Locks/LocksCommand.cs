@@ -55,7 +55,7 @@ internal static class LocksCommand
 
     private static IEnumerable<string[]> RowsOf(LockQueueInfo queue)
     {
-        yield return RowOf(queue.Name, "holder", queue.Holder);
+        yield return RowOf(queue.Name, queue.InQueue == true ? "holder or waiter" : "holder", queue.Holder);
         foreach (LockClaimInfo waiter in queue.Waiters)
         {
             yield return RowOf(queue.Name, "waiter", waiter);

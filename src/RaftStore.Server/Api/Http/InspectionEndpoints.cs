@@ -100,7 +100,7 @@ internal sealed class InspectionEndpoints(
     private async Task<LockQueueInfo> DescribeAsync(ServiceCallContext call, HeldLock held, KvView view)
     {
         LockClaimInfo[] claims = await Task.WhenAll(held.Claimants.Select(claimant => DescribeAsync(call, claimant, view)));
-        return new LockQueueInfo(held.Name, held.Claimants[0].Claim.Token, claims[0], held.Waiting, claims[1..]);
+        return new LockQueueInfo(held.Name, held.Claimants[0].Claim.Token, claims[0], held.Waiting, claims[1..], held.IsPlaceInQueue ? true : null);
     }
 
     private async Task<LockClaimInfo> DescribeAsync(ServiceCallContext call, LockClaimant claimant, KvView view)

@@ -30,9 +30,9 @@ function HeldLocks() {
     <${Card} title="Locks" note=${result.data?.more && 'There may be more locks than these'} actions=${filter}>
       <${Loaded} result=${result}>${({ locks }) => html`
         <${Table} columns=${['Name', 'Holder', 'Account', 'Asked', 'Waiters, in order', '#Token', '#Lease', '#Expires in']} empty="Nobody holds a lock."
-          rows=${locks.map(({ name, token, holder, waiting, waiters }) => [
+          rows=${locks.map(({ name, token, holder, waiting, waiters, inQueue }) => [
             html`<span class="key">${name}</span>`,
-            html`<b class="wrap" title=${holder.owner}>${ownerOf(holder)}</b>`,
+            html`<b class="wrap" title=${holder.owner}>${ownerOf(holder)}</b>${inQueue && ' (or still waiting)'}`,
             html`<${Author} author=${holder.account} authorKind=${holder.accountKind} />`,
             html`<${When} time=${holder.since} />`,
             html`<span class="wrap">${waiters.map(ownerOf).join(', ') || '–'}

@@ -193,6 +193,26 @@ public sealed class UndoTests : IAsyncLifetime
         await (await waiting)!.DisposeAsync();
     }
 
+    [Theory]
+    [InlineData("app/semaphores/pool/0123456789abcdef", "holder or waiter")]
+    [InlineData("rwlocks/index/w/0123456789abcdef", "holder or waiter")]
+    [InlineData("semaphores/pool/job", "holder")]
+    public async Task Locks_PlaceInTheQueueOfASemaphore_IsNotCalledAHolder(string name, string state)
+    {
+        await using ILockHandle held = await _client.Locks.AcquireAsync(name, new LockOptions { Owner = "ada", Ttl = TimeSpan.FromHours(1) });
+
+        Assert.Matches($"{name} +{state} +ada ", await OkAsync("locks"));
+    }
+
+    [Fact]
+    public async Task Locks_VeryLongName_IsListedWithItsBeginning()
+    {
+        long lease = (await _client.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;
+        await _client.PutAsync($"{new string('n', 2000)}/{lease:x}", "ada", new PutOptions { Lease = lease });
+
+        Assert.Matches(" n{1024}… +holder +ada ", await OkAsync("locks"));
+    }
+
     [Fact]
     public async Task Election_NameOfAPermanentKey_IsRefused()
     {
