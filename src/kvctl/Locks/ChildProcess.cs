@@ -15,6 +15,7 @@ internal static partial class ChildProcess
     private const int ExecuteAccess = 1;
     private const int BrokenPipeSignal = 13;
     private const int TerminateSignal = 15;
+    private const nint IgnoreHandler = 1;
 
     /// <summary>SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM. By default they would end only kvctl, and the child would run on without the lock.</summary>
     private static readonly PosixSignal[] SurvivedSignals = [PosixSignal.SIGHUP, PosixSignal.SIGQUIT, (PosixSignal)10, (PosixSignal)12, (PosixSignal)14];
@@ -77,6 +78,9 @@ internal static partial class ChildProcess
 
         // .NET ignores SIGPIPE, and a child would inherit that, so that its pipelines never end. A handler that does nothing is not inherited.
         SetHandler(BrokenPipeSignal, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
+
+        // Ctrl-Z would stop the renewals, but not every process of the child. So kvctl ignores SIGTSTP, and the child inherits that.
+        SetHandler(OperatingSystem.IsLinux() ? 20 : 18, IgnoreHandler);
 
         // Path.GetFullPath would remove ".." without following symbolic links.
         start.FileName = Path.IsPathRooted(file) ? file : Path.Combine(CurrentDirectory(), file);

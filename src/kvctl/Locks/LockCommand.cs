@@ -37,7 +37,11 @@ internal static class LockCommand
                 throw new UsageException("COMMAND is empty; name a program after --");
             }
 
-            Array.ForEach(session.Parsed.GetValue(program) ?? [], word => Session.Utf8Bytes("argument of COMMAND", word));
+            if (session.Parsed.GetValue(program) is [_, ..] words)
+            {
+                RefuseInvalidUtf8(words);
+            }
+
             if (name.GetValue(session) is "list" or "ls" && !session.Parsed.Tokens.Any(token => token.Value == "--"))
             {
                 throw new UsageException($"to list the locks, use kvctl locks. For a lock of that name, use kvctl lock -- {name.GetValue(session)}");
@@ -99,6 +103,19 @@ internal static class LockCommand
 
         int typedWords = parsed.Tokens.SkipWhile(token => !ReferenceEquals(token, first)).Count();
         return typedWords > words.Count ? $"some arguments after '{first.Value}' could be kvctl's own; write kvctl lock NAME [options] -- COMMAND" : null;
+    }
+
+    /// <summary>.NET replaces invalid bytes, so COMMAND would get other arguments or variables than kvctl did.</summary>
+    private static void RefuseInvalidUtf8(string[] words)
+    {
+        Array.ForEach(words, word => Session.Utf8Bytes("argument of COMMAND", word));
+        foreach ((string name, string? value) in new ProcessStartInfo().Environment)
+        {
+            if ($"{name}={value}".Contains('\uFFFD'))
+            {
+                throw new UsageException($"the variable {name} is not valid UTF-8, so COMMAND cannot get it. Unset it, or set it within COMMAND");
+            }
+        }
     }
 
     private static (DurationOption Ttl, DurationOption Wait) CreateOptions() =>

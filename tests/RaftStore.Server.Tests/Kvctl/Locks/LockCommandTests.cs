@@ -80,6 +80,32 @@ public sealed class LockCommandTests
     }
 
     [Fact]
+    public async Task Lock_CtrlZ_IsIgnoredByKvctlAndTheCommand()
+    {
+        using var server = new ScriptedServer(Granted);
+
+        // The kernel drops SIGTSTP in an orphaned process group, so sending it would prove nothing. It is signal 20.
+        const string Script = "for p in $PPID $$; do test $((0x$(sed -n 's/^SigIgn:.//p' /proc/$p/status) >> 19 & 1)) = 1 || exit 9; done";
+        (int code, string output) = await ServerProcess.KvctlAsync(
+            "--endpoints", server.Endpoint.ToString(), "lock", "job", "--ttl", "1h", "--", "sh", "-c", Script);
+
+        Assert.True(code == 0, $"{code} {output}");
+    }
+
+    [Fact]
+    public async Task Lock_VariableThatIsNotUtf8_IsRefusedBeforeTheLockIsTaken()
+    {
+        using var server = new ScriptedServer(Granted);
+        string[] kvctl = [.. ServerProgram.KvctlCommand, "--endpoints", server.Endpoint.ToString(), "lock", "job", "--", "true"];
+
+        using ServerProcess ran = ServerProcess.StartProgram(["sh", "-c", """LATIN=$(printf 'caf\351') exec "$@" """, "sh", .. kvctl]);
+
+        Assert.Equal(2, await ran.ExitCodeAsync());
+        Assert.Contains("the variable LATIN is not valid UTF-8", ran.Output);
+        Assert.Empty(server.Requests);
+    }
+
+    [Fact]
     public async Task Lock_EmptyCommand_IsAUsageError()
     {
         using var server = new ScriptedServer(Granted);
