@@ -50,24 +50,21 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
     }
 
     /// <summary>Writes the winner's value to the key NAME, under the lock's lease.</summary>
-    /// <exception cref="RaftStoreException">The key holds other data, which would end with the lease.</exception>
+    /// <exception cref="RaftStoreException">The key holds other data, which would end with the lease, or the candidate may not read it.</exception>
     public static async Task PublishAsync(IRaftStoreClient client, ILockHandle held, ByteSequence value, CancellationToken caller)
     {
         string name = held.Fence.Lock;
-        try
-        {
-            if (await client.GetAsync(name, caller).ConfigureAwait(false) is { Lease: 0 })
-            {
-                string detail = $"The key '{name}' holds other data, which the election would delete. Choose another name, or delete the key.";
-                throw new RaftStoreException(RaftStoreErrorCode.ConditionFailed, WriteOutcome.NotApplied, detail) { Status = 412, Detail = detail };
-            }
-        }
-        catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Forbidden)
-        {
-            // A candidate needs only the permission to write.
-        }
+        StoreEntry? old = await client.GetAsync(name, caller).ConfigureAwait(false);
 
-        await client.PutAsync(name, value, new PutOptions { Lease = held.Lease, Fence = held.Fence }, caller).ConfigureAwait(false);
+        // A former leader's key has ended with its lease, so only this leader's own key may be replaced.
+        WriteCondition condition = old?.Lease == held.Lease ? WriteCondition.IfRevision(old.ModRevision) : WriteCondition.IfAbsent;
+        PutOptions options = new() { Lease = held.Lease, Fence = held.Fence, Condition = condition };
+        PutResult put = await client.PutAsync(name, value, options, caller).ConfigureAwait(false);
+        if (!put.Applied)
+        {
+            string detail = $"The key '{name}' holds other data, which the election would delete. Choose another name, or delete the key.";
+            throw new RaftStoreException(RaftStoreErrorCode.ConditionFailed, WriteOutcome.NotApplied, detail) { Status = 412, Detail = detail };
+        }
     }
 
     /// <summary>A key without a lease is no leader's.</summary>

@@ -214,6 +214,33 @@ public sealed class UndoTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Election_NameOfAKeyWithATtl_IsRefused()
+    {
+        await OkAsync("put billing data --ttl 1h");
+
+        (await RunAsync("elect billing me")).AssertReports(3, "holds other data");
+
+        Assert.Equal("billing\tdata\n", await OkAsync("list"));
+    }
+
+    [Fact]
+    public async Task Election_CandidateMayNotReadTheKey_IsRefused()
+    {
+        await OkAsync("put billing data");
+        await _client.Auth.PutRoleAsync(new() { Name = "writer", Permissions = [new(Prefix: "billing") { Access = "write" }] });
+        await _client.Auth.PutUserAsync("root", "secret", ["root"]);
+        await _client.Auth.PutUserAsync("ada", "secret", ["writer"]);
+        await _client.Auth.SwitchAsync(isOn: true);
+        await using RaftStoreClient ada = new($"{_cluster.ConnectionString};User=ada;Password=secret;Timeout=2m");
+        await using RaftStoreClient root = new($"{_cluster.ConnectionString};User=root;Password=secret;Timeout=2m");
+
+        RaftStoreException refusal = await Assert.ThrowsAsync<RaftStoreException>(() => ada.Elections.CampaignAsync("billing", "me"));
+
+        Assert.Equal(RaftStoreErrorCode.Forbidden, refusal.Code);
+        Assert.Equal("data", (await root.GetAsync("billing"))!.Value);
+    }
+
+    [Fact]
     public async Task Election_NameOfAPermanentKey_IsRefused()
     {
         await OkAsync("put billing data");
