@@ -26,7 +26,7 @@ internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKe
 
             AuthChangeResult plan = AccessPlan.Of(rules, wanted);
             changes = plan.Change is null ? [] : Describe(rules, plan.Change);
-            warnings = DescribeLocked(rules.Preview(plan.Change?.Puts ?? [], []), wanted);
+            warnings = [.. DescribeLocked(rules.Preview(plan.Change?.Puts ?? [], []), wanted), .. wanted.Issuers.SelectMany(DescribeHidden)];
             return isDryRun && plan.Change is not null ? new AuthChangeResult(null, auth.Check(rules, plan.Change)) : plan;
         });
         if (refused is not null)
@@ -67,6 +67,25 @@ internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKe
             $"The user {user.Name} has no password yet. Set one with kvctl user password. For a certificate without a common name, delete the user, "
             + "and list it without hasPassword."),
     ];
+
+    /// <summary>The first matching rule names a token's user, so a rule is useless if an earlier one matches whatever it does.</summary>
+    private static IEnumerable<string> DescribeHidden(AuthIssuer issuer)
+    {
+        List<IssuerRule> rules = [.. issuer.Rules];
+        for (int i = 0; i < rules.Count; i++)
+        {
+            IssuerRule rule = rules[i];
+            int first = rules.FindIndex(other => !other.IsForPeople && other.Claims.All(wide => rule.Claims.Any(narrow => Covers(wide, narrow))));
+            if (!rule.IsForPeople && first < i && rules[first].User != rule.User)
+            {
+                yield return $"Rule {i + 1} of the issuer {issuer.Name} never applies, because rule {first + 1} matches its tokens first, as the user "
+                    + $"{rules[first].User}. Remove that rule with kvctl issuer unmap, and add it again so that it comes last.";
+            }
+        }
+
+        static bool Covers(ClaimPattern wide, ClaimPattern narrow) => wide == narrow
+            || (wide.Path == narrow.Path && wide.Value.EndsWith('*') && narrow.Value.StartsWith(wide.Value[..^1], StringComparison.Ordinal));
+    }
 
     private static AccessChange[] Describe(AuthView rules, AuthChange change) =>
     [

@@ -28,6 +28,20 @@ public sealed class AccessFileTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task IssuerMap_EarlierRuleMatchesAllItsTokens_Warns()
+    {
+        await ExpectAsync(0, "changes made", "auth", "apply", Write("""{"users":[{"name":"web","roles":[]},{"name":"admin","roles":[]}]}"""));
+        await ExpectAsync(0, "ci saved", "issuer", "add", "ci", "--issuer", _issuer.Url, "--audience", "raftstore");
+        await MapAsync("web", "/sub=web*", "/ref=main");
+
+        Assert.DoesNotContain("never applies", await MapAsync("admin", "/sub=web-admin"));
+        Assert.DoesNotContain("never applies", await MapAsync("admin", "/sub=w*", "/ref=main"));
+        Assert.Contains("Rule 4 of the issuer ci never applies, because rule 1 ", await MapAsync("admin", "/sub=web-1*", "/ref=main", "/job=a"));
+
+        Task<string> MapAsync(string user, params string[] claims) => ExpectAsync(0, "ci saved", ["issuer", "map", "ci", "--user", user, "--claim", .. claims]);
+    }
+
+    [Fact]
     public async Task Issuer_AddedAndMapped_LogsInUntilItsRuleIsRemoved()
     {
         await ExpectAsync(0, "changes made", "auth", "apply", Write($$"""{"roles":[{{Shop}}],"users":[{"name":"web","roles":["shop"]}]}"""));
