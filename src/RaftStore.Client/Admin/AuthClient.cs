@@ -108,8 +108,16 @@ public sealed class AuthClient
         return _runner.RunAsync(call with { IsRepeatable = true }, ApiJson.Default.ApplyAccessResponse, cancellationToken);
     }
 
-    private static ApiRequest Change(HttpMethod method, string kind, string name) =>
-        ApiRequest.Write(method, $"{Target}/{kind}/{Uri.EscapeDataString(name)}") with { IsRepeatable = true };
+    private static ApiRequest Change(HttpMethod method, string kind, string name)
+    {
+        if (name is "." or "..")
+        {
+            string detail = $"A URL cannot name '{name}'. If etcd's API has created it, change or delete it with etcdctl.";
+            throw new RaftStoreException(RaftStoreErrorCode.InvalidRequest, WriteOutcome.NotApplied, detail) { Status = 400, Detail = detail };
+        }
+
+        return ApiRequest.Write(method, $"{Target}/{kind}/{Uri.EscapeDataString(name)}") with { IsRepeatable = true };
+    }
 
     private async Task WriteAsync(ApiRequest call, CancellationToken cancellationToken) =>
         (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).EnsureSuccess();

@@ -28,6 +28,9 @@ public sealed class AccessFileTests : IAsyncLifetime
     }
 
     [Fact]
+    public Task UserDelete_NameThatNoUrlCanHold_IsRefusedWithTheWayOut() => ExpectAsync(2, "delete it with etcdctl", "user", "delete", "..");
+
+    [Fact]
     public async Task IssuerMap_EarlierRuleMatchesAllItsTokens_Warns()
     {
         await ExpectAsync(0, "changes made", "auth", "apply", Write("""{"users":[{"name":"web","roles":[]},{"name":"admin","roles":[]}]}"""));
