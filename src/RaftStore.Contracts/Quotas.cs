@@ -12,9 +12,8 @@ public sealed record SetQuotaRequest(long? MaxBytes = null, long? MaxKeys = null
 /// <param name="MaxKeys">Absent if keys are not limited.</param>
 /// <param name="Prefix">The prefix, if it is UTF-8.</param>
 /// <param name="Prefix64">The prefix in base64url, if it is not UTF-8.</param>
-/// <param name="DebtBytes">The recent history that is still charged to the prefix; absent for none. Puts are slowed while it is too large.</param>
 public sealed record PrefixQuotaInfo(
-    long UsedBytes, long UsedKeys, long? MaxBytes = null, long? MaxKeys = null, string? Prefix = null, string? Prefix64 = null, long? DebtBytes = null);
+    long UsedBytes, long UsedKeys, long? MaxBytes = null, long? MaxKeys = null, string? Prefix = null, string? Prefix64 = null);
 
 /// <summary>The response to <c>GET /v1/quotas</c>: the quotas that the caller may see, ordered by prefix.</summary>
 /// <param name="Revision">The revision at which the usage was measured.</param>

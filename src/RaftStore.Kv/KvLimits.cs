@@ -28,10 +28,6 @@ public sealed record KvLimits
     /// <summary>The largest quota that fits in every voter's memory, in bytes; <see cref="None"/> until a leader has set it.</summary>
     public long MemoryQuotaBytes { get; init; } = None;
 
-    /// <summary>About the size at which the leader compacts history for the voters' disks or their own quotas, in bytes; <see cref="None"/> until a leader has
-    /// set it. It only decides how fast a prefix with a quota may add history.</summary>
-    public long SpaceQuotaBytes { get; init; } = None;
-
     /// <summary>The active quota: the lower of the operator's quota and the memory quota, or 8 GiB while neither is set.</summary>
     public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : FallbackQuotaBytes;
 
@@ -63,6 +59,9 @@ public sealed record KvLimits
 
     /// <summary>Maximum number of leases per user or token; 0 for unlimited. All anonymous clients count as one user.</summary>
     public int MaxClientLeases { get; init; }
+
+    /// <summary>Has no effect. A snapshot of 1.0.0-rc.1 may hold this setting, and its hash covers it.</summary>
+    internal long Reserved { get; init; } = None;
 
     /// <summary>True if these are valid limits for a store.</summary>
     internal bool AreValid =>

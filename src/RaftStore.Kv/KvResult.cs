@@ -86,10 +86,6 @@ public enum KvStatus : byte
 
     /// <summary>The result of an increment does not fit into a 64-bit integer; nothing changed.</summary>
     Overflow = 25,
-
-    /// <summary>The prefix of <see cref="KvResult.Quota"/> has added history too fast; nothing changed. <see cref="KvResult.Version"/> is the wait in seconds,
-    /// which other busy prefixes can lengthen.</summary>
-    PrefixThrottled = 26,
 }
 
 /// <summary>A lease that was granted or renewed.</summary>
@@ -259,7 +255,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
     {
         result = default;
-        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.PrefixThrottled || source[2] > 3
+        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.Overflow || source[2] > 3
             || source[3] > (LeaseFlag | CostFlag))
         {
             return false;

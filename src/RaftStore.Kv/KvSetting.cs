@@ -49,8 +49,8 @@ public sealed record KvSetting(int Id, string Name, KvSettingUnit Unit, long Min
             (limits, value) => limits with { MaxClientLeases = (int)value }),
         new(10, "memoryQuotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.MemoryQuotaBytes,
             (limits, value) => limits with { MemoryQuotaBytes = value }) { IsAutomatic = true },
-        new(11, "spaceQuotaBytes", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.SpaceQuotaBytes,
-            (limits, value) => limits with { SpaceQuotaBytes = value }) { IsAutomatic = true },
+        new(11, "reserved", KvSettingUnit.Bytes, 16L << 10, 1L << 50, limits => limits.Reserved,
+            (limits, value) => limits with { Reserved = value }) { IsAutomatic = true },
     ];
 
     /// <summary>True if the value may also be <see cref="KvLimits.None"/>.</summary>

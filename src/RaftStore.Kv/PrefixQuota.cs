@@ -14,8 +14,7 @@ namespace RaftStore.Kv;
 ///  8  i64  the limit on keys
 /// 16  i64  bytes used
 /// 24  i64  keys used
-/// 32  i64  the history debt
-/// 40  i64  the peak size
+/// 32  u128 reserved
 /// 48  u32  bytes of the prefix
 /// 52  the prefix
 /// </code>
@@ -29,12 +28,6 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     public const int MaxPrefixBytes = 256;
 
     private const int HeaderBytes = 52;
-
-    /// <summary>The bytes of history that the prefix has added, and that time has not paid off yet (ADR 51).</summary>
-    public long DebtBytes { get; init; }
-
-    /// <summary>The most history, in bytes, that deleting the whole prefix would have added at any time since its debt began.</summary>
-    public long PeakBytes { get; init; }
 
     /// <summary>How many writes the quota has refused since this node loaded its state. This counter is not replicated.</summary>
     public long Refusals { get; init; }
@@ -52,12 +45,13 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
         }
     }
 
+    /// <summary>Zero, unless the quota comes from a snapshot of 1.0.0-rc.1. The snapshot's hash covers these bytes, so they are kept.</summary>
+    internal UInt128 Reserved { get; init; }
+
     /// <summary>False if the quota limits nothing.</summary>
     internal bool HasLimit => MaxBytes != KvLimits.None || MaxKeys != KvLimits.None;
 
-    internal bool IsValid =>
-        Prefix.Length <= MaxPrefixBytes && IsNumber(MaxBytes) && IsNumber(MaxKeys) && IsNumber(UsedBytes) && IsNumber(UsedKeys) && IsNumber(DebtBytes)
-        && IsNumber(PeakBytes);
+    internal bool IsValid => Prefix.Length <= MaxPrefixBytes && IsNumber(MaxBytes) && IsNumber(MaxKeys) && IsNumber(UsedBytes) && IsNumber(UsedKeys);
 
     internal int EncodedBytes => HeaderBytes + Prefix.Length;
 
@@ -78,8 +72,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
             UsedBytes: source.FieldAt(2),
             UsedKeys: source.FieldAt(3))
         {
-            DebtBytes = source.FieldAt(4),
-            PeakBytes = source.FieldAt(5),
+            Reserved = BinaryPrimitives.ReadUInt128LittleEndian(source[32..]),
         };
         source = source[quota.EncodedBytes..];
         return quota.IsValid && quota.HasLimit ? quota : null;
@@ -88,7 +81,8 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <summary>Writes <see cref="EncodedBytes"/> bytes.</summary>
     internal void Write(Span<byte> target)
     {
-        target.WriteFields(MaxBytes, MaxKeys, UsedBytes, UsedKeys, DebtBytes, PeakBytes);
+        target.WriteFields(MaxBytes, MaxKeys, UsedBytes, UsedKeys);
+        BinaryPrimitives.WriteUInt128LittleEndian(target[32..], Reserved);
         BinaryPrimitives.WriteInt32LittleEndian(target[48..], Prefix.Length);
         Prefix.Span.CopyTo(target[HeaderBytes..]);
     }

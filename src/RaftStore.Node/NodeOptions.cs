@@ -54,9 +54,6 @@ public sealed record NodeOptions
     /// enough for tens of thousands of deletions, or for all entries that a leader can have in flight to one follower.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
 
-    /// <summary>The node's own limit for the size of the store (<c>--quota</c>), in bytes; 0 if it has none.</summary>
-    public long NodeQuotaBytes { get; init; }
-
     /// <summary>The timers for <see cref="Runtime.Replica.WaitUntilAsync"/>. The event loop itself gets the time from its caller.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 

@@ -209,7 +209,6 @@ internal static class CoveragePoints
         "all machines with services stopped at once",
         "costly request refused",
         "count corrected for later writes",
-        "tenant slowed for its history",
         "deleted values read after their compaction",
         "diff and log compared with the committed changes",
         "lease lived as long as its response said",

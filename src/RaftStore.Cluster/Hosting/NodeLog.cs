@@ -129,8 +129,8 @@ internal static partial class NodeLog
     public static partial void HistoryEvicted(ILogger log, long revision, long appliedIndex);
 
     [LoggerMessage(2345, LogLevel.Warning,
-        "Compacting history up to revision {Revision}, because the store takes more than a third of the disk on too many voters, or exceeds a "
-        + "voter's --quota. Watches cannot resume before that revision. To keep more history, enlarge the disks or the quota (applied index {AppliedIndex})")]
+        "Compacting history up to revision {Revision}, because the store takes more than a third of the disk on too many voters. "
+        + "Watches cannot resume before that revision. To keep more history, enlarge the disks (applied index {AppliedIndex})")]
     public static partial void CompactedForDisk(ILogger log, long revision, long appliedIndex);
 
     [LoggerMessage(2344, LogLevel.Warning,

@@ -142,7 +142,6 @@ internal sealed class RunningNode : IDisposable
     {
         return new NodeOptions
         {
-            NodeQuotaBytes = settings.QuotaBytes,
             Raft = new RaftOptions
             {
                 Id = identity.Node,

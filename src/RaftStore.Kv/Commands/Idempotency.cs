@@ -95,6 +95,6 @@ public static class Idempotency
     /// <summary>True for errors of limits and permissions. They are not stored in the idempotency table, so the client can retry with the
     /// same key once the cause is fixed.</summary>
     private static bool MayPassLater(KvStatus status)
-        => status is KvStatus.QuotaReached or KvStatus.PrefixQuotaReached or KvStatus.PrefixThrottled or KvStatus.TooManyLeases or KvStatus.TooCostly
+        => status is KvStatus.QuotaReached or KvStatus.PrefixQuotaReached or KvStatus.TooManyLeases or KvStatus.TooCostly
             or KvStatus.Forbidden or KvStatus.Unauthenticated;
 }

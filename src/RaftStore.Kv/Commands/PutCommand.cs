@@ -198,11 +198,6 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(KvStatus.PrefixQuotaReached) with { Quota = exceeded };
         }
 
-        if (!entry.HasCheckedQuota && state.Throttle.Check(Key) is { } throttled)
-        {
-            return throttled;
-        }
-
         if (!entry.HasCheckedQuota && !state.HasCapacityFor(GrowthBytes(was)))
         {
             return entry.Unchanged(KvStatus.QuotaReached);

@@ -77,10 +77,6 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
             {
                 _refusal = entry.Unchanged(KvStatus.TooLarge);
             }
-            else if (target is not null && _state.Throttle.Check(current.Key) is { } throttled)
-            {
-                _refusal = throttled;
-            }
 
             Count(current.Key, current.IsTombstone ? 0 : current.StoredBytes, target?.StoredBytes ?? 0);
         }

@@ -23,11 +23,6 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
     internal IEnumerable Check(TransactionBranch branch)
     {
         Add(branch);
-        if (Refusal is not null)
-        {
-            yield break;
-        }
-
         RangeSet deleted = new(_deletes);
         foreach ((QuotaTable.QuotaUsageMeter meter, QuotaUsageDelta ofPuts) in GrowthOfPuts(deleted))
         {
@@ -94,8 +89,6 @@ internal sealed class TransactionQuotaCheck(KvState state, CostMeter cost)
             }
             else if (CommandLayout.TryRead(command.Span, out PutCommand put) && state.Quotas.Innermost(put.Key) is not null)
             {
-                // A put adds history even if a later operation deletes its key.
-                Refusal ??= state.Throttle.Check(put.Key);
                 int bytesBefore = state.Versions.Find(put.Key, branch.LikelyLeaves?[i]).Live?.StoredBytes ?? 0;
                 KeySizeChange written = new(PutCommand.KeyOf(command), bytesBefore, put.BytesAfter(bytesBefore));
                 _puts.Remove(written);

@@ -75,7 +75,6 @@ internal sealed class KvState
         Results = Tables.Get<IdempotencyTable>();
         Auth = Tables.Get<AuthTable>();
         Quotas = Tables.Get<QuotaTable>();
-        Throttle = new HistoryThrottle(this);
         Clock = Tables.Get<ClockTable>();
         _settings.Limits = limits;
         _rules.Version = RulesVersion.Latest;
@@ -101,8 +100,6 @@ internal sealed class KvState
 
     /// <summary>The quotas of prefixes. This class updates each quota's usage whenever a key changes, but the commands enforce the limits.</summary>
     internal QuotaTable Quotas { get; }
-
-    internal HistoryThrottle Throttle { get; }
 
     /// <summary>The time of day, as the leaders gave it.</summary>
     internal ClockTable Clock { get; }
@@ -187,8 +184,8 @@ internal sealed class KvState
 
     private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
 
-    /// <summary>True if history exceeds its share of the quota and the tenants' debts, or if history and live data together exceed the quota.</summary>
-    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes + Throttle.DebtBytes);
+    /// <summary>True if history exceeds its share of the quota, or if history and live data together exceed the quota.</summary>
+    private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
 
     /// <summary>True if the quota allows a write.</summary>
     /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>.</param>
@@ -221,7 +218,6 @@ internal sealed class KvState
             KvInvariant.Broken($"entry {index} has cluster time {clusterTimeMs} ms, but the entry before it has {ClusterTimeMs} ms");
         }
 
-        Throttle.Advance(ClusterTimeMs, clusterTimeMs);
         long elapsedMs = clusterTimeMs - ClusterTimeMs;
         AppliedIndex = index;
         ClusterTimeMs = clusterTimeMs;
@@ -390,11 +386,10 @@ internal sealed class KvState
         VersionMetadata stamp = new(createRevision, Revision, number, lease, ClusterTimeMs, _changes, Attribution);
         KeyVersion version = Versions.Append(was, key, value, stamp);
         int replacedBytes = was.Live?.StoredBytes ?? 0;
-        long historyBytesBefore = HistoryBytes;
         _totals.Add(version.AsSpan(), replacedBytes, value);
         if (Quotas.Count > 0)
         {
-            Quotas.Charge(version.Key, QuotaUsageDelta.Of(replacedBytes, key.Length + value.Length), HistoryBytes - historyBytesBefore);
+            Quotas.Charge(version.Key, QuotaUsageDelta.Of(replacedBytes, key.Length + value.Length));
         }
 
         // Count the key as new if its tombstone was already dropped from history, even if that tombstone is still in memory.

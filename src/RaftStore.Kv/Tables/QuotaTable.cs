@@ -27,12 +27,6 @@ internal sealed class QuotaTable : StateTable
 
     internal int Count => _meters.Count;
 
-    /// <summary>How many quotas have a <see cref="PrefixQuota.DebtBytes"/> above 0.</summary>
-    internal int Debtors { get; private set; }
-
-    /// <summary>The sum of all debts.</summary>
-    internal long DebtBytes { get; private set; }
-
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
 
@@ -71,34 +65,12 @@ internal sealed class QuotaTable : StateTable
     }
 
     /// <summary>Adds the change of one key to the usage of all of its quotas.</summary>
-    /// <param name="historyBytes">The history that the change adds. Only the innermost quota owes it, or a tenant would slow its neighbours.</param>
-    internal void Charge(ReadOnlySpan<byte> key, QuotaUsageDelta growth, long historyBytes)
+    internal void Charge(ReadOnlySpan<byte> key, QuotaUsageDelta growth)
     {
-        if (Innermost(key) is not { } innermost)
-        {
-            return;
-        }
-
-        SetDebt(innermost, innermost.DebtBytes + historyBytes);
-        for (QuotaUsageMeter? meter = innermost; meter is not null && growth != default; meter = meter.Outer)
+        for (QuotaUsageMeter? meter = Innermost(key); meter is not null && growth != default; meter = meter.Outer)
         {
             meter.Used += growth;
             MarkChanged(meter);
-        }
-    }
-
-    /// <summary>Pays off debts in equal parts. What a small debt does not need goes to the larger ones.</summary>
-    /// <param name="maxDebtBytes">Any debt above this is forgiven first.</param>
-    internal void PayOff(long bytes, long maxDebtBytes)
-    {
-        int left = Debtors;
-        foreach (QuotaUsageMeter meter in _meters.Where(meter => meter.DebtBytes > 0).OrderBy(meter => meter.DebtBytes))
-        {
-            long debtBytes = Math.Min(meter.DebtBytes, maxDebtBytes);
-            long paidBytes = Math.Min(debtBytes, Math.Max(1, bytes / left));
-            SetDebt(meter, debtBytes - paidBytes);
-            bytes -= paidBytes;
-            left--;
         }
     }
 
@@ -114,7 +86,6 @@ internal sealed class QuotaTable : StateTable
         if (position >= 0)
         {
             (all, hash) = (all.RemoveAt(position), unchecked(hash - all[position].Hash()));
-            CountDebt(_meters[position].DebtBytes, newBytes: 0);
             _meters.RemoveAt(position);
             _storedBytes -= TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
@@ -124,7 +95,6 @@ internal sealed class QuotaTable : StateTable
         {
             (all, hash) = (all.Insert(position, quota), unchecked(hash + quota.Hash()));
             _meters.Insert(position, new QuotaUsageMeter(quota));
-            CountDebt(oldBytes: 0, quota.DebtBytes);
             _storedBytes += TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
 
@@ -201,21 +171,6 @@ internal sealed class QuotaTable : StateTable
         return meter;
     }
 
-    private void SetDebt(QuotaUsageMeter meter, long bytes)
-    {
-        CountDebt(meter.DebtBytes, bytes);
-        meter.DebtBytes = bytes;
-        long sizeBytes = meter.Used.Bytes + (meter.Used.Keys * (KvLimits.VersionOverheadBytes + KvLimits.TombstoneBytes));
-        meter.PeakBytes = bytes == 0 ? 0 : Math.Max(meter.PeakBytes, sizeBytes);
-        MarkChanged(meter);
-    }
-
-    private void CountDebt(long oldBytes, long newBytes)
-    {
-        Debtors += Math.Sign(newBytes) - Math.Sign(oldBytes);
-        DebtBytes += newBytes - oldBytes;
-    }
-
     private void MarkChanged(QuotaUsageMeter meter)
     {
         if (!meter.IsChanged)
@@ -238,10 +193,6 @@ internal sealed class QuotaTable : StateTable
 
         internal QuotaUsageDelta Used { get; set; } = new(quota.UsedBytes, quota.UsedKeys);
 
-        internal long DebtBytes { get; set; } = quota.DebtBytes;
-
-        internal long PeakBytes { get; set; } = quota.PeakBytes;
-
         internal long Refusals { get; set; } = quota.Refusals;
 
         /// <summary>True if the table's view is out of date for this quota.</summary>
@@ -251,8 +202,7 @@ internal sealed class QuotaTable : StateTable
         internal bool Allows(QuotaUsageDelta growth)
             => (growth.Bytes <= 0 || Used.Bytes + growth.Bytes <= quota.MaxBytes) && (growth.Keys <= 0 || Used.Keys + growth.Keys <= quota.MaxKeys);
 
-        internal PrefixQuota Read() =>
-            quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, DebtBytes = DebtBytes, PeakBytes = PeakBytes, Refusals = Refusals };
+        internal PrefixQuota Read() => quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, Refusals = Refusals };
     }
 }
 
@@ -276,7 +226,7 @@ public sealed class QuotasView : TableView
     /// <summary>Returns a copy with all usage set to 0. The copy describes only the configured limits, so writing keys does not change its hash.</summary>
     internal QuotasView WithoutUsage()
     {
-        ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0, DebtBytes = 0, PeakBytes = 0 });
+        ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0, Reserved = 0 });
         return new QuotasView(limits, limits.Aggregate(UInt128.Zero, (sum, quota) => unchecked(sum + quota.Hash())));
     }
 

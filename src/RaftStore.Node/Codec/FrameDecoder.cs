@@ -200,7 +200,6 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
             MemoryQuotaBytes = record.MemoryQuotaBytes,
             DiskQuotaBytes = record.DiskQuotaBytes,
-            NodeQuotaBytes = record.NodeQuotaBytes,
             UsedBytes = record.UsedBytes,
         };
         if (!record.IsLeader)

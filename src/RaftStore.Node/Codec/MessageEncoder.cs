@@ -149,7 +149,6 @@ internal static class MessageEncoder
         MaxRulesVersion = (int)response.MaxRulesVersion,
         MemoryQuotaBytes = response.MemoryQuotaBytes,
         DiskQuotaBytes = response.DiskQuotaBytes,
-        NodeQuotaBytes = response.NodeQuotaBytes,
         UsedBytes = response.UsedBytes,
         IsLeader = response.View is not null,
         CommitIndex = response.View?.CommitIndex ?? 0,

@@ -24,7 +24,6 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
         MaxRulesVersion = context.Options.MaxRulesVersion,
         MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
         DiskQuotaBytes = context.DiskQuotaBytes,
-        NodeQuotaBytes = context.Options.NodeQuotaBytes,
         UsedBytes = applier.Store?.Current.UsedBytes ?? 0,
     };
 

@@ -16,9 +16,6 @@ internal sealed record ClusterStatusResponse(NodeId From, NodeId To, long Term, 
     /// <summary>The largest state for which the sender's disk has ample space, in bytes; 0 if no compaction would help. Unlimited until measured.</summary>
     public long DiskQuotaBytes { get; init; }
 
-    /// <inheritdoc cref="NodeOptions.NodeQuotaBytes"/>
-    public long NodeQuotaBytes { get; init; }
-
     /// <summary>The size of the sender's keys, history and tables, in bytes; 0 while it has no state.</summary>
     public long UsedBytes { get; init; }
 }

@@ -87,11 +87,6 @@ internal static class OutcomeMapper
             + "--max-memory of the smallest voter, which the quota follows (and the setting quotaBytes, if you set it). If it is read-only, run "
             + "'kvctl settings set readOnly=0'. A node's --quota also counts the history, until you compact it."),
         KvStatus.PrefixQuotaReached when result.Quota is { } quota => QuotaExceeded(quota),
-        KvStatus.PrefixThrottled when result.Quota is { } quota => new Problem(ProblemType.RateLimited,
-            $"The prefix '{quota.Name}' overwrites or deletes data so fast that it would push out the history of other keys. Nothing was written. "
-            + $"Try again in {result.Version} s, or ask an administrator to raise the setting historyPercent. If you are undoing a mistake, save "
-            + "the old values now, with 'kvctl export PREFIX --at LAST_GOOD_REVISION >FILE'.")
-        { RetryAfterSeconds = (int)Math.Min(result.Version, QuotaRetrySeconds) },
         KvStatus.TooManyQuotas => new Problem(ProblemType.TooManyQuotas,
             $"A cluster may have {PrefixQuota.MaxCount} quotas. Delete one, or give several tenants one quota on a common prefix."),
         KvStatus.TooLarge => new Problem(ProblemType.ValueTooLarge,

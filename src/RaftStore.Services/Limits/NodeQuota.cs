@@ -16,7 +16,7 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
     /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota. A read replica always returns false, because its quota must not
     /// make the cluster read-only.</summary>
     public bool IsExceeded(long moreBytes) =>
-        settings.QuotaBytes > 0 && host.Replica?.View is { } view && SizeOf(view) + moreBytes > settings.QuotaBytes && !host.IsReadReplica;
+        settings.QuotaBytes > 0 && host.Replica?.View is { } view && view.UsedBytes + moreBytes > settings.QuotaBytes && !host.IsReadReplica;
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
     /// <returns>True if this node must reject the write. False if the write should be proposed, because it may fit in the quota or because the store is already
@@ -31,7 +31,7 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
         }
 
         // A single oversized value must not make the whole cluster read-only.
-        if (!new QuotaUsage(SizeOf(view), settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
+        if (!new QuotaUsage(view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
         {
             return true;
         }
@@ -54,8 +54,4 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
 
         bool MustEnforce() => IsExceeded(moreBytes: 0) && replica.View is { Limits.IsReadOnly: false };
     }
-
-    /// <summary>Tenants cannot compact, so their history must not stop the cluster: the leader drops it instead. Without tenants, history fills the quota as
-    /// in etcd, whose runbooks expect that.</summary>
-    private static long SizeOf(KvView view) => view.Table<QuotasView>().All.Count > 0 ? view.LiveBytes : view.UsedBytes;
 }

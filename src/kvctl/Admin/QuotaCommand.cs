@@ -93,10 +93,10 @@ internal static class QuotaCommand
             return;
         }
 
-        TablePrinter.Print(session.Io, ["prefix", "size", "size limit", "keys", "key limit", "full", "history debt"], quotas.Select(quota => new[]
+        TablePrinter.Print(session.Io, ["prefix", "size", "size limit", "keys", "key limit", "full"], quotas.Select(quota => new[]
         {
             NameOf(quota), Size(quota.UsedBytes), Size(quota.MaxBytes), $"{quota.UsedKeys}", $"{quota.MaxKeys?.ToString() ?? "-"}",
-            $"{PercentOf(quota)} %", Size(quota.DebtBytes),
+            $"{PercentOf(quota)} %",
         }));
 
         static string Size(long? bytes) => bytes is { } known ? TopCommand.Size(known).Trim() : "-";

@@ -10,53 +10,19 @@ namespace RaftStore.Server.Tests.Api;
 /// <summary><c>/v1/quotas</c>, and what a quota does to writes on both APIs.</summary>
 public sealed class QuotaApiTests
 {
-    // Defect: history made the whole cluster read-only, although tenants cannot compact it.
     [Fact]
-    public async Task History_FillsTheNodesQuotaBesideATenant_IsCompacted()
+    public async Task History_OfAPrefixWithAQuota_FillsTheNodesQuotaAsInEtcd()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
         await OkAsync(server, "PUT /v1/quotas?prefix=a/", """{"maxBytes":10000}""");
 
-        for (int i = 0; i < 40; i++)
-        {
-            await OkAsync(server, "PUT /v1/kv/b/1", new string('v', 5000));
-        }
-
-        Assert.DoesNotContain("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"));
-    }
-
-    [Fact]
-    public async Task Put_TenantFloodsTheHistory_IsSlowedOnBothApis()
-    {
-        await using TestServer server = await TestServer.StartReadyAsync();
-        await OkAsync(server, "PATCH /v1/cluster/settings", """{"quotaBytes":100000}""");
-        await OkAsync(server, "PUT /v1/quotas?prefix=a/", """{"maxBytes":30000}""");
-        await OkAsync(server, "PUT /v1/kv/a/1", new string('v', 20_000));
-        await OkAsync(server, "PUT /v1/kv/a/1", new string('w', 29_000));
-        await OkAsync(server, "DELETE /v1/kv/a/1");
-
-        Assert.Contains("debtBytes", await OkAsync(server, "GET /v1/quotas"));
-        Assert.Matches(@"'a/'.*again in \d+ s", await ProblemAssert.IsAsync(ProblemType.RateLimited, await SendAsync(server, "PUT /v1/kv/a/1", "v")));
-        Assert.Contains("too many requests", await (await SendAsync(server, "POST /v3/kv/put", """{"key":"YS8x"}""")).Content.ReadAsStringAsync());
-        await OkAsync(server, "PUT /v1/kv/b/1", "v");
-    }
-
-    // Defect: history counted towards a nearly full store, so one long value made the whole cluster read-only.
-    [Fact]
-    public async Task Value_TooLongForTheNodesQuotaBesideMuchHistory_IsRefusedAlone()
-    {
-        await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
-        await OkAsync(server, "PUT /v1/quotas?prefix=a/", """{"maxBytes":10000}""");
-
-        // These versions take over 90 % of the node's quota, but fit into it.
         for (int i = 0; i < 19; i++)
         {
-            await OkAsync(server, "PUT /v1/kv/b/1", new string('v', 5000));
+            await OkAsync(server, "PUT /v1/kv/a/1", new string('v', 5000));
         }
 
-        await ProblemAssert.IsAsync(ProblemType.QuotaReached, await SendAsync(server, "PUT /v1/kv/a/2", new string('v', 100_000)));
-
-        await OkAsync(server, "PUT /v1/kv/b", "v");
+        await ProblemAssert.IsAsync(ProblemType.QuotaReached, await SendAsync(server, "PUT /v1/kv/a/1", new string('v', 5000)));
+        Assert.Contains("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"));
     }
 
     // Defect: only the short command counted, so the restored values made the whole cluster read-only.

@@ -15,9 +15,6 @@ public sealed record ServiceProfile(bool HasMachineFaults, bool HasAccounts, int
     /// <summary>The setting <c>requestCostMax</c>. A hostile tenant has enough keys to exceed it.</summary>
     internal const int MaxRequestCost = 5_000;
 
-    /// <summary>The <c>--quota</c> of all machines, in bytes; 0 for none. It has room for all keys, but not for their history.</summary>
-    public long NodeQuotaBytes { get; init; }
-
     /// <summary>Turns a seed's fault profile into one with services. Most such runs have no faults but their clients, because only then must every request of
     /// a well-behaved client succeed.</summary>
     internal static FaultProfile AddTo(FaultProfile drawn, ulong seed)
@@ -27,10 +24,7 @@ public sealed record ServiceProfile(bool HasMachineFaults, bool HasAccounts, int
         FaultProfile profile = new()
         {
             Services = new ServiceProfile(hasFaults, HasAccounts: !random.OneIn(4), HostileTenants: (int)random.Between(1, 2),
-                Logins: random.OneIn(4) ? 1_200 : 40, CompactEveryMs: random.OneIn(2) ? 0 : (int)random.Between(500, 4_000))
-            {
-                NodeQuotaBytes = new RandomStream(seed, "node quota").OneIn(3) ? 5 << 19 : 0,
-            },
+                Logins: random.OneIn(4) ? 1_200 : 40, CompactEveryMs: random.OneIn(2) ? 0 : (int)random.Between(500, 4_000)),
             Machines = hasFaults ? drawn.Machines : 3,
             Network = hasFaults ? drawn.Network : NetworkFaults.None,
             LinkFaults = drawn.LinkFaults,

@@ -192,7 +192,6 @@ internal sealed class SimulatedHost : MemberHost, IIssuerTransport, IDisposable
         ServerSettings settings = new()
         {
             MaxMemoryBytes = new RandomStream(world.Seed, $"settings of {machine.Name}").Between(128, 160) << 20,
-            QuotaBytes = world.Profile.Services!.NodeQuotaBytes,
         };
         return world.Profile.Configure?.Invoke(settings) ?? settings;
     }

@@ -382,7 +382,6 @@ internal sealed class SimulatedMachine : IPeerTransport
             Placement = new Placement(Zone, LeaderPriority ?? DrawPriority()),
             SnapshotChunkBytes = 4 << 10,
             LogReserveBytes = scale * (32 << 10),
-            NodeQuotaBytes = _world.Profile.Services?.NodeQuotaBytes ?? 0,
             MemoryQuotaBytes = MemoryQuotaBytes,
         };
         Host = _world.Profile.Services is null ? null : new SimulatedHost(_world, this);

@@ -115,8 +115,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
         {
             string key = KeyOf(_random.Below(keys));
             _bytesLeft -= value.Length;
-            (_, Problem? problem) = await Client.PutAsync(key, value);
-            context.World.Coverage.Hit("tenant slowed for its history", problem?.Detail.Contains("history") == true ? 1 : 0);
+            await Client.PutAsync(key, value);
             if (deletes)
             {
                 await Client.WriteAsync((host, call) => host.Store.WriteAsync(call, new DeleteCommand(Bytes(key))));

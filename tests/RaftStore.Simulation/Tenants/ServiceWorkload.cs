@@ -112,7 +112,6 @@ internal sealed class ServiceWorkload
         for (; !_context.IsEnding; await _context.DelayAsync(CheckEveryMs))
         {
             HostInvariants.CheckLocks();
-            SimAssert.That(_context.Reference.View.EvictedRevision == 0, "tenants with quotas have pushed out the history of others");
             foreach (SimulatedHost host in Hosts)
             {
                 HostInvariants.Check(host);

@@ -65,8 +65,7 @@ internal sealed class QuotaEndpoints(KvService store, Authorizer authorizer, Bod
     private static PrefixQuotaInfo Describe(PrefixQuota quota)
     {
         (string? text, string? base64) = JsonBody.TextOrBase64(quota.Prefix.Span);
-        long? debtBytes = quota.DebtBytes > 0 ? quota.DebtBytes : null;
-        return new(quota.UsedBytes, quota.UsedKeys, LimitOf(quota.MaxBytes), LimitOf(quota.MaxKeys), text, base64, debtBytes);
+        return new(quota.UsedBytes, quota.UsedKeys, LimitOf(quota.MaxBytes), LimitOf(quota.MaxKeys), text, base64);
 
         static long? LimitOf(long limit) => limit == KvLimits.None ? null : limit;
     }

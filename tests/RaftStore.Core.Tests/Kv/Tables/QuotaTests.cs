@@ -126,9 +126,36 @@ public sealed class QuotaTests : IDisposable
     }
 
     [Fact]
+    public void Overwrites_UnderAQuota_AreNeverRefusedAndShareTheHistory()
+    {
+        using KvStore store = new();
+        byte[] put = PutCommand.Encode("t/k"u8, new byte[8000]);
+        byte[][] log = [StoreWriting.Setting("quotaBytes", 1 << 20), Set("t/", 10_000), PutCommand.Encode("other"u8, "v"u8), .. Enumerable.Repeat(put, 100)];
+
+        Assert.All(log, command => Assert.Equal(KvStatus.Done, new Step(command).ApplyTo(store).Status));
+
+        Assert.Equal(8003, store.Current.Table<QuotasView>().All[0].UsedBytes);
+        Assert.InRange(store.Current.HistoryBytes, 1, store.Current.Limits.MaxHistoryBytes);
+        Assert.True(store.Current.CompactedRevision > 2);
+    }
+
+    [Fact]
+    public void Snapshot_WithTheFieldsThatOnlyRc1Used_LoadsWithItsHash()
+    {
+        using KvStore store = new();
+        store.State.Quotas.Set(new PrefixQuota("t/"u8.ToArray(), 100, 2) { Reserved = new UInt128(6, 5) });
+        new Step(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find(11)!, 1 << 20)])).ApplyTo(store);
+
+        using KvStore loaded = SnapshotBytes.Load(SnapshotBytes.Write(store.Current));
+
+        Assert.Equal(store.Current.Hash, loaded.Current.Hash);
+        Assert.Equal(100, Assert.Single(loaded.Current.Table<QuotasView>().All).MaxBytes);
+    }
+
+    [Fact]
     public void Result_WithAQuota_HasGoldenBytesAndIsRefusedIfTruncated()
     {
-        PrefixQuota quota = new("a/"u8.ToArray(), 1, 2, 3, 4) { DebtBytes = 5, PeakBytes = 6 };
+        PrefixQuota quota = new("a/"u8.ToArray(), 1, 2, 3, 4) { Reserved = new UInt128(6, 5) };
         byte[] bytes = Bytes.Of(new KvResult(KvStatus.PrefixQuotaReached, 7, 0, 0, null) { Quota = quota });
 
         Assert.Equal("01150300" + "00000000" + "0700000000000000" + "0000000000000000" + "0000000000000000"

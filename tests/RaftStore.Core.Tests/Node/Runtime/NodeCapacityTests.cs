@@ -322,39 +322,6 @@ public sealed class NodeCapacityTests
         cluster.RunUntil(() => cluster.Leader.Replica.View!.CompactedRevision > 0 && small.Status.HasLogSpace, "the small disk has space again");
     }
 
-    [Theory]
-    [InlineData(1 << 20, long.MaxValue)]
-    [InlineData(0, 24 << 20)]
-    public void History_TenantWouldFillANodesQuotaOrDisk_IsKept(long nodeQuotaBytes, long diskBytes)
-    {
-        TestCluster cluster = new(1, options => options with { NodeQuotaBytes = nodeQuotaBytes });
-        TestNode node = cluster.RunUntilLeader();
-        node.Disk.CapacityBytes = diskBytes;
-        cluster.Run(100);
-        Assert.Equal(KvStatus.Done, Do(cluster, new SetQuotaCommand("t/"u8.ToArray(), 200_000).ToBytes()).Result.Status);
-
-        KvStatus status = KvStatus.Done;
-        for (int i = 0; i < 100 && status == KvStatus.Done; i++)
-        {
-            cluster.Run(20);
-            status = Do(cluster, TestCluster.Put("t/k", new string('x', 100_000))).Result.Status;
-        }
-
-        Assert.Equal((KvStatus.PrefixThrottled, 0), (status, node.Replica.View!.CompactedRevision));
-    }
-
-    [Fact]
-    public void SpaceQuota_NodesQuotaIsJustBelowTheClusters_IsReplicated()
-    {
-        long quotaBytes = KvLimits.Default.EffectiveQuotaBytes / 10 * 9;
-        TestCluster cluster = new(1, options => options with { NodeQuotaBytes = quotaBytes });
-        TestNode node = cluster.RunUntilLeader();
-
-        Do(cluster, new SetQuotaCommand("t/"u8.ToArray(), 200_000).ToBytes());
-
-        cluster.RunUntil(() => node.Replica.View!.Limits.SpaceQuotaBytes == quotaBytes, "the state machine knows the node's quota");
-    }
-
     [Fact]
     public void History_SmallBesideKeysThatFillTheDisk_IsKept()
     {
