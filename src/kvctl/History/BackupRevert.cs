@@ -9,15 +9,12 @@ using RaftStore.Raft;
 
 namespace RaftStore.Kvctl.History;
 
-/// <summary><c>kvctl revert --from-backup</c>: restores the backup in this process, and writes the keys of the prefix that differ from it.</summary>
+/// <summary><c>kvctl revert --from-backup</c>: restores the backup in this process, and imports the keys of the prefix that differ from it.</summary>
 internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 {
-    /// <summary>How often a step is sent if only keys with a lease make its conditions fail.</summary>
-    private const int MaxAttempts = 10;
-
     private List<StoreEntry> _backup = [];
     private BackupComparison _previewed = new();
-    private List<int> _steps = [];
+    private ImportPlan _plan = null!;
 
     /// <inheritdoc/>
     public RevertResult Preview { get; private set; } = null!;
@@ -27,6 +24,9 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 
     /// <summary>True once a write may have been sent.</summary>
     public bool HasBegun { get; private set; }
+
+    /// <inheritdoc/>
+    public bool IsAtomic => _plan.IsAtomic;
 
     /// <summary>Reads the backup, compares it with the cluster, and sets <see cref="Preview"/>. Writes nothing.</summary>
     /// <param name="to">A revision or a time.</param>
@@ -57,47 +57,42 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
                 + $"the revisions {revision} to {_previewed.Revision}. To return to the last archived one, use --to {revision}");
         }
 
-        ImportPlan plan = RevertSteps.ToImport(_previewed.Changes);
-        await FileImportCommand.CheckSizesAsync(session, plan, cancellationToken);
-        _steps = [.. plan.Batches.Select(batch => batch.Count)];
+        // As in an import, the deletes come last. A revert that stops halfway has then not removed a renamed key before restoring its old name.
+        List<ImportChange> puts = _previewed.Changes.FindAll(change => change.Value is not null);
+        List<ImportChange> deletes = _previewed.Changes.FindAll(change => change.Value is null);
+        _plan = new ImportPlan([.. puts, .. deletes], puts.Count, deletes.Count, Unchanged: null) { MustBeUnchanged = true };
+        await FileImportCommand.CheckSizesAsync(session, _plan, cancellationToken);
         Preview = new RevertResult
         {
             Applied = false,
             Revision = _previewed.Revision,
             To = revision,
-            Puts = plan.Puts,
-            Deletes = plan.Deletes,
+            Puts = puts.Count,
+            Deletes = deletes.Count,
             Leased = _previewed.Leased.Count,
             LeasedKeys = [.. _previewed.Leased.Take(namesAllLeased ? int.MaxValue : Kv.History.RevertPreview.MaxLeasedKeys)],
         };
-        if (_steps.Count > 1)
+        if (!IsAtomic)
         {
-            session.Note($"this revert is not atomic: it is too large for one transaction, so readers will see it in {_steps.Count} revisions. "
-                + "If it stops halfway, run it again");
+            session.Note($"this revert is not atomic, so readers will see it in parts: {ImportPlan.Limits}");
         }
     }
 
     /// <inheritdoc/>
     public IAsyncEnumerable<EntryDifference> ListAsync(int count, CancellationToken cancellationToken) => _previewed.Changes
-        .Select(planned => planned.Change)
         .Select(change => new EntryDifference { Key = change.Key, Before = change.Before, After = change.Value is { } value ? new(change.Key, value) : null })
         .ToAsyncEnumerable();
 
     /// <inheritdoc/>
     public async Task<RevertResult> ApplyAsync(CancellationToken cancellationToken)
     {
-        BatchWriter batches = new(session, _previewed.Changes.Count);
-        long? revision;
-        try
+        // The conditions of a transaction cover only its own keys. This covers the whole prefix, for as long as the user took to answer.
+        BackupComparison now = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
+        long? revision = null;
+        if (now.HasSameKeysAs(_previewed))
         {
-            revision = await WriteAsync(batches, cancellationToken);
-        }
-        finally
-        {
-            if (batches.Done > 0 && batches.Done < _previewed.Changes.Count)
-            {
-                session.Note($"stopped after {batches.Progress}, for the following reason. Run the same command again to revert the rest");
-            }
+            HasBegun = true;
+            revision = (await BatchWriter.WriteAsync(session, _plan, range.Start, cancellationToken)).Revision;
         }
 
         return new RevertResult
@@ -160,49 +155,5 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
         }
 
         return reader.View.Revision;
-    }
-
-    /// <returns>The last step's revision; null if the prefix has changed.</returns>
-    private async Task<long?> WriteAsync(BatchWriter batches, CancellationToken cancellationToken)
-    {
-        // The conditions of a step cover only its own keys. This covers the whole prefix, for as long as the user took to answer.
-        BackupComparison now = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
-        if (now.LastPut > _previewed.Revision || now.PermanentKeys != _previewed.PermanentKeys || !now.IsRestOf(_previewed, done: 0))
-        {
-            return null;
-        }
-
-        long? revision = null;
-        HasBegun = true;
-        foreach (int count in _steps)
-        {
-            int done = (int)batches.Done;
-            for (int attempt = 1; ; attempt++)
-            {
-                List<PlannedChange> step = now.Changes.GetRange(now.Changes.Count - (_previewed.Changes.Count - done), count);
-                revision = await RevertSteps.CommitAsync(batches, step, cancellationToken);
-                if (revision is not null)
-                {
-                    break;
-                }
-
-                now = await BackupComparison.ReadAsync(session.Client, range, _backup, cancellationToken);
-                if (now.IsRestOf(_previewed, done + count))
-                {
-                    // The step was applied, but its response was lost.
-                    revision = now.LastPut > _previewed.Revision ? now.LastPut : now.Revision;
-                    break;
-                }
-
-                if (attempt == MaxAttempts || !now.IsRestOf(_previewed, done))
-                {
-                    return null;
-                }
-            }
-
-            batches.Advance(count);
-        }
-
-        return revision;
     }
 }

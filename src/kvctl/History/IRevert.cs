@@ -8,6 +8,9 @@ internal interface IRevert
 {
     RevertResult Preview { get; }
 
+    /// <summary>True if the revert makes one revision.</summary>
+    bool IsAtomic { get; }
+
     /// <summary>The command or option that names all keys with a lease.</summary>
     string ShowsAllLeased { get; }
 
@@ -25,6 +28,9 @@ internal sealed class HistoryRevert(IHistoryClient history, KeyRange range, Reve
 {
     /// <inheritdoc/>
     public RevertResult Preview => preview;
+
+    /// <inheritdoc/>
+    public bool IsAtomic => true;
 
     /// <inheritdoc/>
     public string ShowsAllLeased => "kvctl diff --keys-only";

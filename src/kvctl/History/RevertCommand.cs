@@ -27,8 +27,9 @@ internal sealed class RevertCommand
     public static Command Create()
     {
         RevertCommand revert = new();
-        var command = new Command("revert", "Puts a prefix or a key back as it was at a moment. That is one new revision. Shows what it will do, and asks. "
-            + "Keys with a lease are left alone. Exits with 1 if you decline, and with 3 if the prefix changed after the preview.")
+        var command = new Command("revert", "Puts a prefix or a key back as it was at a moment. That is one new revision, unless it says otherwise. "
+            + "Shows what it will do, and asks. Keys with a lease are left alone. Exits with 1 if you decline, and with 3 if the prefix changed after "
+            + "the preview.")
         {
             revert._prefix, revert._to, revert._exact, revert._dryRun, revert._yes, revert._fromBackup,
         };
@@ -80,13 +81,7 @@ internal sealed class RevertCommand
             if (backup is not null)
             {
                 await backup.PrepareAsync(_archive, target!, to, namesAllLeased: _dryRun.GetValue(session), cancellationToken);
-                int code = await ConfirmRevertAsync(session, backup, cancellationToken);
-                if (backup.HasBegun)
-                {
-                    await UndoHint.WarnIfCompactedAsync(session, range, backup.Preview.Revision, cancellationToken);
-                }
-
-                return code;
+                return await ConfirmRevertAsync(session, backup, cancellationToken);
             }
 
             Moment revision = Moment.FromRevision(await MomentOption.ResolveAsync(session, to, cancellationToken));
@@ -125,16 +120,12 @@ internal sealed class RevertCommand
             session.Note($"this covers every key that begins with {word}. For only the key of that name, add --exact");
         }
 
+        string outcome = revert.IsAtomic ? "not applied" : "not complete";
         Wording words = new(
             Summary: $"from revision {preview.Revision} back to {preview.To}",
             Nothing: $"nothing to revert from revision {preview.Revision} to {preview.To}; kvctl log shows when the prefix changed",
             Question: $"Revert {word} to revision {preview.To}?",
-            Conflict: $"revert: not applied. The prefix changed after the preview; see kvctl log {word} --since {preview.Revision}. Then run this again");
-        if (revert is BackupRevert)
-        {
-            words = words with { Inverse = $"revert {word}{(isExact ? " --exact" : "")} --to {preview.Revision}" };
-        }
-
+            Conflict: $"revert: {outcome}. The prefix changed after the preview; see kvctl log {word} --since {preview.Revision}. Then run this again");
         return ConfirmAsync(session, revert, words, cancellationToken);
     }
 
@@ -215,13 +206,16 @@ internal sealed class RevertCommand
             return ExitCode.ConditionFailed;
         }
 
-        string inverse = UndoHint.CommandOf(session, words.Inverse ?? $"undo {result.Revision}");
-        session.Print(RevertOutput.Of(result), HistoryJson.Default.RevertOutput,
-            $"restored {result.Puts}, deleted {result.Deletes}, revision {result.Revision}\nto undo this: {inverse}\n");
+        string text = $"restored {result.Puts}, deleted {result.Deletes}, revision {result.Revision}\n";
+        if (revert.IsAtomic)
+        {
+            text += $"to undo this: {UndoHint.CommandOf(session, $"undo {result.Revision}")}\n";
+        }
+
+        session.Print(RevertOutput.Of(result), HistoryJson.Default.RevertOutput, text);
         return ExitCode.Ok;
     }
 
     /// <summary>The sentences in which an undo and a revert differ.</summary>
-    /// <param name="Inverse">The command that takes back a revert of several revisions; null if it makes only one.</param>
-    private sealed record Wording(string Summary, string Nothing, string Question, string Conflict, string? Inverse = null);
+    private sealed record Wording(string Summary, string Nothing, string Question, string Conflict);
 }

@@ -4,22 +4,59 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Writes the changes of an import or a revert, one transaction at a time, and shows the progress.</summary>
-/// <param name="total">The number of changes in all transactions.</param>
-internal sealed class BatchWriter(Session session, long total)
+/// <summary>Writes the changes of an import or of a revert from a backup, one transaction at a time.</summary>
+internal static class BatchWriter
 {
-    private readonly ProgressTimer _progress = new();
+    /// <summary>Applies the changes. If they need several transactions, it shows the progress, and says how to undo them.</summary>
+    /// <param name="prefix">A prefix of all changed keys.</param>
+    /// <returns>False if a key has changed since the comparison; and the last revision that was written, if any.</returns>
+    public static async Task<(bool IsComplete, long? Revision)> WriteAsync(
+        Session session, ImportPlan plan, ByteSequence prefix, CancellationToken cancellationToken)
+    {
+        ProgressTimer timer = new();
+        long total = plan.Puts + plan.Deletes;
+        long done = 0;
+        long? revision = null;
+        try
+        {
+            foreach (List<ImportChange> batch in plan.Batches)
+            {
+                revision = await CommitAsync(session, batch, plan.MustBeUnchanged, cancellationToken);
+                if (revision is null)
+                {
+                    session.Note($"stopped after {Progress()}, because one of the keys has just changed. Run the same command again");
+                    return (false, null);
+                }
 
-    /// <summary>How many changes have been applied.</summary>
-    public long Done { get; private set; }
+                if (done == 0 && !plan.IsAtomic)
+                {
+                    string scope = prefix.IsEmpty ? "every other later change in the whole store" : "the prefix's later changes";
+                    string revert = UndoHint.CommandOf(session, $"revert {TextFormat.ShellWord(prefix.ToString())} --to {revision - 1}");
+                    session.Note($"to undo it and {scope}: {revert} (with --from-backup, if the history has no room for the old values)");
+                }
 
-    /// <summary>The progress in words.</summary>
-    public string Progress => $"{Done} of {TextFormat.Count(total, "change")}";
+                done += batch.Count;
+                if (done < total && timer.TryPass())
+                {
+                    session.Note($"applied {Progress()} so far");
+                }
+            }
+        }
+        catch (Exception e) when (!plan.IsAtomic && e is RaftStoreException or OperationCanceledException or UsageException)
+        {
+            string advice = e is RaftStoreException { IsTransient: false } or UsageException ? "correct it, and then run" : "run";
+            session.Note($"stopped after {Progress()}, for the following reason; {advice} the same command again for the rest");
+            throw;
+        }
 
-    /// <summary>Applies changes that fit into one transaction of the HTTP API. A key that has a lease is never deleted.</summary>
-    /// <param name="mustBeUnchanged">True to require that each key still is as in <see cref="ImportChange.Before"/>.</param>
+        return (true, revision);
+
+        string Progress() => $"{done} of {TextFormat.Count(total, "change")}";
+    }
+
+    /// <summary>Applies changes that fit into one transaction. A key that has a lease is never deleted.</summary>
     /// <returns>The revision; null if a condition failed.</returns>
-    public async Task<long?> CommitAsync(List<ImportChange> batch, bool mustBeUnchanged, CancellationToken cancellationToken)
+    private static async Task<long?> CommitAsync(Session session, List<ImportChange> batch, bool mustBeUnchanged, CancellationToken cancellationToken)
     {
         if (!mustBeUnchanged && batch is [{ Value: { } only } put])
         {
@@ -48,15 +85,5 @@ internal sealed class BatchWriter(Session session, long total)
         }
 
         return await transaction.CommitAsync(cancellationToken) is { Succeeded: true } result ? result.Revision : null;
-    }
-
-    /// <summary>Counts applied changes.</summary>
-    public void Advance(int changes)
-    {
-        Done += changes;
-        if (Done < total && _progress.TryPass())
-        {
-            session.Note($"applied {Progress} so far");
-        }
     }
 }

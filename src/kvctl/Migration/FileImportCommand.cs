@@ -44,7 +44,12 @@ internal static class FileImportCommand
             return ExitCode.Ok;
         }
 
-        (bool isComplete, long? revision) = await WriteAsync(session, plan, file.Prefix, cancellationToken);
+        if (!plan.IsAtomic)
+        {
+            session.Note($"this import is not atomic, so readers will see it in parts: {ImportPlan.Limits}");
+        }
+
+        (bool isComplete, long? revision) = await BatchWriter.WriteAsync(session, plan, file.Prefix, cancellationToken);
         if (!isComplete)
         {
             return ExitCode.ConditionFailed;
@@ -53,59 +58,6 @@ internal static class FileImportCommand
         session.Print(new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision), MigrationJson.Default.ImportOutput,
             $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n");
         return ExitCode.Ok;
-    }
-
-    /// <summary>Applies the changes. If they need several transactions, it says so, and says how to undo them.</summary>
-    /// <param name="prefix">A prefix of all changed keys.</param>
-    /// <returns>False if a key to delete has got a lease since the comparison; and the last revision that the import made, if any.</returns>
-    private static async Task<(bool IsComplete, long? Revision)> WriteAsync(
-        Session session, ImportPlan plan, byte[] prefix, CancellationToken cancellationToken)
-    {
-        if (!plan.IsAtomic)
-        {
-            session.Note($"this import is not atomic, so readers will see it in parts: {ImportPlan.Limits}");
-        }
-
-        BatchWriter writer = new(session, plan.Puts + plan.Deletes);
-        long? revision = null;
-        long? before = null;
-        try
-        {
-            foreach (List<ImportChange> batch in plan.Batches)
-            {
-                revision = await writer.CommitAsync(batch, mustBeUnchanged: false, cancellationToken);
-                if (revision is null)
-                {
-                    session.Note($"stopped after {writer.Progress}, because a key to prune has just got a lease. Run the same command again");
-                    return (false, null);
-                }
-
-                if (writer.Done == 0 && !plan.IsAtomic)
-                {
-                    string scope = prefix is [] ? "every other later change in the whole store" : "the prefix's later changes";
-                    before = revision - 1;
-                    string revert = UndoHint.CommandOf(session, $"revert {TextFormat.ShellWord(Encoding.UTF8.GetString(prefix))} --to {before}");
-                    session.Note($"to undo it and {scope}, run: {revert}");
-                }
-
-                writer.Advance(batch.Count);
-            }
-        }
-        catch (Exception e) when (!plan.IsAtomic && e is RaftStoreException or OperationCanceledException or UsageException)
-        {
-            string advice = e is RaftStoreException { IsTransient: false } or UsageException ? "correct it, and then run" : "run";
-            session.Note($"stopped after {writer.Progress}, for the following reason; {advice} the same command again to import the rest");
-            throw;
-        }
-        finally
-        {
-            if (before is not null)
-            {
-                await UndoHint.WarnIfCompactedAsync(session, KeyRange.Prefix(prefix), before.Value, cancellationToken);
-            }
-        }
-
-        return (true, revision);
     }
 
     /// <summary>Finds the changes that make the store match the file. If the file has a key twice, its last value counts.</summary>

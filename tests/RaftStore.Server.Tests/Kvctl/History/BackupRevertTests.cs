@@ -2,8 +2,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using RaftStore.Client;
 using RaftStore.Contracts;
-using RaftStore.Kvctl.History;
-using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Kvctl.Tests.Fakes;
 using RaftStore.Testing;
@@ -30,6 +28,8 @@ public sealed class BackupRevertTests : IAsyncDisposable
 
     [Theory]
     [InlineData(3, 1)]
+    [InlineData(126, 1)]
+    [InlineData(3, 1 << 20)]
     public async Task Revert_OfACompactedDeletion_IsOneRevisionThatCanBeReverted(int keys, int valueBytes)
     {
         await StartAsync();
@@ -49,17 +49,18 @@ public sealed class BackupRevertTests : IAsyncDisposable
         Assert.Equal((2, true), (compacted.Code, compacted.Error.Contains("add --from-backup")));
         Assert.Equal((keys + 2, 1), (JsonNode.Parse(dryRun.Text)!["changes"]!.AsArray().Count, declined.Code));
         ran.AssertOk();
+        Assert.DoesNotContain("not atomic", ran.Error);
         Assert.EndsWith($"""
             left alone because of a lease: 1 key
                 app/lock
             restored {keys + 1}, deleted 1, revision {last + 1}
-            to undo this: kvctl revert app/ --to {last} --endpoints {_cluster.Nodes[0].Endpoint}
+            to undo this: kvctl undo {last + 1} --endpoints {_cluster.Nodes[0].Endpoint}
 
             """, ran.Text);
         Assert.Equal(then, await ListAsync());
         Assert.Equal(last, (await _client.GetAsync("app/same"))!.ModRevision);
 
-        Assert.Equal(0, (await Shell.RunAsync([_cluster.Nodes[0].Endpoint], "revert", "app/", "--to", $"{last}", "--yes")).Code);
+        Assert.Equal(0, (await Shell.RunAsync([_cluster.Nodes[0].Endpoint], "undo", $"{last + 1}", "--yes")).Code);
         Assert.Equal(before, await ListAsync());
     }
 
@@ -92,36 +93,34 @@ public sealed class BackupRevertTests : IAsyncDisposable
         }
     }
 
-    [Theory]
-    [InlineData(3)]
-    public async Task Step_AKeyIsPutJustBeforeIt_FailsUnlessTheKeyIsInAGap(int keys)
+    [Fact]
+    public async Task Revert_AKeyOfALaterTransactionGetsALease_StopsThereAndLeavesItAlone()
     {
-        await StartAsync(takesBackups: false);
-        await _client.PutAsync("app/00001-registration", "v", new PutOptions { Ttl = TimeSpan.FromHours(1) });
-        StoreEntry[] backup = [.. Enumerable.Range(0, keys).Select(i => new StoreEntry($"app/{i:00000}", "v"))];
-        KvctlRootCommand root = new(Io(Stream.Null, Stream.Null, TextWriter.Null));
-        using Session session = new(root.Parse(["--endpoints", _cluster!.Nodes[0].Endpoint.ToString(), "--timeout", "80s"]), root.GlobalOptions, root.Io);
+        await StartAsync();
+        long to = await FillAsync(200);
+        await _client.DeleteRangeAsync(App);
+        await CompactAsync();
 
-        foreach ((string key, bool isApplied) in new[] { ("app/00000", false), ($"app/{keys - 1:00000}", false), ("app/00001-registration", true) })
+        Shell.Ran ran = await RevertAsync(to, async () =>
         {
-            BackupComparison compared = await BackupComparison.ReadAsync(_client, App, backup, CancellationToken.None);
-            await _client.PutAsync(key, "theirs");
+            await _client.PutAsync("app/00199", "theirs", new PutOptions { Ttl = TimeSpan.FromHours(1) });
+            return "y";
+        });
 
-            Assert.Equal(isApplied, await RevertSteps.CommitAsync(new(session, keys), compared.Changes, CancellationToken.None) is not null);
-        }
+        Assert.Matches("(?s)not atomic.*\\[y/N].*stopped after 128 of 200 changes.*not complete", ran.Error);
+        Assert.Equal((3, "theirs"), (ran.Code, (await _client.GetAsync("app/00199"))!.Value.ToString()));
     }
 
-    [Theory]
-    [InlineData("off", 300, 3)]
-    public async Task Revert_TooLargeForOneTransaction_SaysSoFirstAndCanBeRerun(string etcdApi, int keys, int steps)
+    [Fact]
+    public async Task Revert_TooLargeForOneTransaction_SaysSoFirstAndCanBeRerun()
     {
-        await StartAsync(etcdApi);
+        const int keys = 300;
+        await StartAsync();
         long to = await FillAsync(keys);
         string[] then = await ListAsync();
         await FillAsync(keys - 1, letter: 'w');
         await _client.DeleteAsync($"app/{keys - 1:00000}");
         await CompactAsync();
-        await KvctlAsync("settings", "set", "requestCostMax=6000");
         await KvctlAsync("quota", "set", "app/", "--keys", $"{keys - 1}");
 
         Shell.Ran dryRun = await RevertAsync(to, answer: null, "--dry-run");
@@ -129,8 +128,9 @@ public sealed class BackupRevertTests : IAsyncDisposable
         await KvctlAsync("quota", "delete", "app/");
         Shell.Ran rest = await RevertAsync(to, answer: null, "--yes");
 
-        Assert.Contains($"in {steps} revisions", dryRun.Error);
+        Assert.Contains("not atomic", dryRun.Error);
         Assert.Matches($"(?s)stopped after [1-9][0-9]+ of {keys} changes.*not applied.*quota", stopped.Error);
+        Assert.Contains("kvctl revert app/ --to ", stopped.Error);
         Assert.Equal((4, 0), (stopped.Code, rest.Code));
         Assert.Equal(then, await ListAsync());
     }
@@ -196,12 +196,12 @@ public sealed class BackupRevertTests : IAsyncDisposable
     private static CommandIo Io(Stream input, Stream output, TextWriter error) =>
         new() { Input = input, Output = output, Error = error, IsOutputTerminal = false, ErrorWidth = () => null, Environment = _ => null };
 
-    private async Task StartAsync(string etcdApi = "on", bool takesBackups = true)
+    private async Task StartAsync(bool takesBackups = true)
     {
         RaftStoreTestClusterOptions options = new()
         {
             NodeCount = 1,
-            Flags = { ["request-timeout"] = "1m", ["max-memory"] = "512MiB", ["etcd-api"] = etcdApi },
+            Flags = { ["request-timeout"] = "1m", ["max-memory"] = "512MiB" },
         };
         if (takesBackups)
         {
