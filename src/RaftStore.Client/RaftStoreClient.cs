@@ -69,6 +69,13 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <inheritdoc/>
     public IHistoryClient History => _history;
 
+    /// <summary>Asks whether the deletion of a prefix could be undone.</summary>
+    internal Task<DeletionResponse> PreviewDeletionAsync(ByteSequence prefix, CancellationToken cancellationToken)
+    {
+        RequestTarget target = new RequestTarget("/v1/deletion").AddBytes("prefix", prefix.Span);
+        return _runner.RunAsync(ApiRequest.Get(target.ToString()), ApiJson.Default.DeletionResponse, cancellationToken);
+    }
+
     /// <summary>Changes the members and the leader.</summary>
     public MembersClient Members { get; }
 

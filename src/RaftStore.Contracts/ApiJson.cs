@@ -19,6 +19,7 @@ namespace RaftStore.Contracts;
 [JsonSerializable(typeof(MomentResponse))]
 [JsonSerializable(typeof(ChangeLogResponse))]
 [JsonSerializable(typeof(DiffResponse))]
+[JsonSerializable(typeof(DeletionResponse))]
 [JsonSerializable(typeof(RevertRequest))]
 [JsonSerializable(typeof(RevertResponse))]
 [JsonSerializable(typeof(IncrementRequest))]

@@ -53,6 +53,12 @@ public sealed record DiffResponse(long From, long To, IReadOnlyList<KeyDifferenc
 /// <param name="After">The item at <c>to</c>; absent if the key did not exist.</param>
 public sealed record KeyDifference(KvItem? Before = null, KvItem? After = null);
 
+/// <summary>The response to <c>GET /v1/deletion</c>: whether a deletion could be undone.</summary>
+/// <param name="Revision">The revision that the preview describes.</param>
+/// <param name="Leased">The number of keys with a lease, which an undo does not bring back.</param>
+/// <param name="Obstacle">Why the deletion could not be undone; absent if it could.</param>
+public sealed record DeletionResponse(long Revision, long Leased, string? Obstacle = null);
+
 /// <summary>The body of <c>POST /v1/revert</c>.</summary>
 /// <param name="To">The <see cref="Moment"/> to return to, as text. Give either this or <paramref name="Undo"/>.</param>
 /// <param name="UnchangedSince">The revert fails with 412 if the prefix has changed after this revision, apart from keys with a lease. Pass the revision of

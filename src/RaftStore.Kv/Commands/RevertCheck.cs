@@ -31,7 +31,14 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     internal static bool IsReverted(KeyVersion? target, KeyVersion current) => !DiffScan.HasLease(target, current) && DiffScan.Differs(target, current);
 
     /// <summary>What a revert pays for a key that was written after the target revision; see <see cref="CostMeter"/>.</summary>
-    internal static int CostOf(KeyVersion? target, KeyVersion current) => KeyCost + ((target?.StoredBytes ?? current.Key.Length) / BytesPerCost);
+    internal static int CostOf(KeyVersion? target, KeyVersion current) => CostOf(target?.StoredBytes ?? current.Key.Length);
+
+    /// <inheritdoc cref="CostOf(KeyVersion?, KeyVersion)"/>
+    internal static int CostOf(int bytes) => KeyCost + (bytes / BytesPerCost);
+
+    /// <summary>How much a revert may restore. No history is dropped before its entry ends, so the values need memory beside their old versions.</summary>
+    /// <param name="unusedBytes">The part of the quota that neither keys nor history use.</param>
+    internal static long MaxPutBytes(KvLimits limits, long unusedBytes) => Math.Max(0, unusedBytes) + TransactionCost.PutBytesLimit(limits);
 
     /// <summary>True if a key fails the condition of a revert.</summary>
     internal static bool HasChanged(VersionStore store, long since, KeyVersion? target, KeyVersion current) =>
@@ -98,9 +105,8 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
             return entry.Unchanged(KvStatus.PrefixQuotaReached) with { Quota = _state.Quotas.Refuse(exceeded) };
         }
 
-        // No history is dropped before the entry ends. Until then, the restored values need memory beside their old versions.
         long quotaBytes = _state.Limits.EffectiveQuotaBytes;
-        bool fits = _putBytes <= Math.Max(0, quotaBytes - _state.UsedBytes) + TransactionCost.PutBytesLimit(_state.Limits);
+        bool fits = _putBytes <= MaxPutBytes(_state.Limits, quotaBytes - _state.UsedBytes);
 
         // The replaced versions must stay in the history, or the revert could not be reverted, and no watcher would see it.
         fits &= _historyBytes <= Math.Clamp(quotaBytes - _state.LiveBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);

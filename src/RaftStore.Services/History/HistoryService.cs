@@ -86,6 +86,24 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         return (page, from, to, null);
     }
 
+    /// <summary>Says whether the deletion of a range could be undone.</summary>
+    public async ValueTask<DeletionResponse> PreviewDeletionAsync(ServiceCallContext call, KvReader reader, KeyRange range)
+    {
+        DeletionPreview preview = new(reader, range);
+        await RunAsync(call, preview.Step);
+        string? obstacle = null;
+        if (!preview.HasRoomForUndo)
+        {
+            obstacle = "The store has no room for so much history. Raise the setting historyPercent or the quota first";
+        }
+        else if (preview.UndoCost > reader.View.Limits.MaxRequestCost)
+        {
+            obstacle = $"The undo would need the setting requestCostMax to be at least {preview.UndoCost}";
+        }
+
+        return new DeletionResponse(reader.View.Revision, preview.Leased, obstacle);
+    }
+
     /// <summary>Says what a revert would do now.</summary>
     public async ValueTask<(RevertResponse? Response, Problem? Problem)> PreviewAsync(ServiceCallContext call, RevertQuery query)
     {

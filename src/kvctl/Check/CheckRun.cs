@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Client;
 using RaftStore.Contracts;
-using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
@@ -198,7 +197,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     }
 
     private Task DeletePrefixAsync(CancellationToken cancellationToken) =>
-        DelCommand.DeletePrefixAsync(session, Session.KeyBytes("prefix", options.Prefix), onPage: null, cancellationToken);
+        session.Client.DeleteRangeAsync(KeyRange.Prefix(Session.KeyBytes("prefix", options.Prefix)), cancellationToken);
 
     private Task DeleteKeysAsync() => options.KeepsKeys ? Task.CompletedTask : CleanUpAsync(
         DeletePrefixAsync,

@@ -153,18 +153,18 @@ internal sealed class LogCommand
 
         string counts = revision.Puts == 0 ? TextFormat.Count(revision.Deletes, "delete") : revision.Deletes == 0 ? TextFormat.Count(revision.Puts, "put")
             : $"{TextFormat.Count(revision.Puts, "put")}, {TextFormat.Count(revision.Deletes, "delete")}";
-        return $"{head}{counts}\n{string.Concat(lines.Select(line => "    " + line))}{(omitted == 0 ? "" : Hints(session, revision, prefix, omitted))}";
+        return $"{head}{counts}\n{string.Concat(lines.Select(line => "    " + line))}{(omitted == 0 ? "" : Hints(revision, prefix, omitted))}";
     }
 
     /// <summary>Says how to see the rest of a large revision, and how to undo a deletion.</summary>
-    private static string Hints(Session session, RevisionSummary revision, string typedPrefix, long omitted)
+    private static string Hints(RevisionSummary revision, string typedPrefix, long omitted)
     {
         // The common prefix can only be typed if it needs no escaping.
         string common = revision.CommonPrefix.ToString();
         string prefix = common.Length > typedPrefix.Length && TerminalEscaper.Line(revision.CommonPrefix.Span) == common ? common : typedPrefix;
         bool suggestsUndo = revision is { Deletes: > 0, Changes: not [{ Kind: KeyChangeKind.Expire }, ..] };
         return $"    and {omitted} more: kvctl diff {TextFormat.ShellWord(prefix)} --from {revision.Revision - 1} --to {revision.Revision} --keys-only\n"
-            + (suggestsUndo ? $"    to undo this: {UndoHint.CommandOf(session, $"undo {revision.Revision}")}\n" : "");
+            + (suggestsUndo ? $"    to undo this: kvctl undo {revision.Revision}\n" : "");
     }
 
     /// <summary>The revisions after <paramref name="Since"/> up to <paramref name="Until"/>; null for no bound.</summary>

@@ -56,7 +56,7 @@ internal sealed class RevertCommand
             Wording words = new(
                 Summary: $"undo of revision {revision}",
                 Nothing: $"nothing to undo in revision {revision}; kvctl log shows what changed",
-                Question: $"Undo revision {revision}?",
+                Question: $"Undo revision {revision}",
                 Conflict: $"undo: not applied. One of the keys changed after the preview; see kvctl log --since {preview.Revision}");
             HistoryRevert revert = new(session.Client.History, KeyRange.Prefix(start), preview, revision);
             return await undo.ConfirmAsync(session, revert, words, cancellationToken);
@@ -124,7 +124,7 @@ internal sealed class RevertCommand
         Wording words = new(
             Summary: $"from revision {preview.Revision} back to {preview.To}",
             Nothing: $"nothing to revert from revision {preview.Revision} to {preview.To}; kvctl log shows when the prefix changed",
-            Question: $"Revert {word} to revision {preview.To}?",
+            Question: $"Revert {word} to revision {preview.To}",
             Conflict: $"revert: {outcome}. The prefix changed after the preview; see kvctl log {word} --since {preview.Revision}. Then run this again");
         return ConfirmAsync(session, revert, words, cancellationToken);
     }
@@ -139,7 +139,9 @@ internal sealed class RevertCommand
             return ExitCode.Ok;
         }
 
-        if (!await _yes.ConfirmAsync(session, $"{words.Question} {Effects(revert.Preview)}.", cancellationToken))
+        // A printed command names no cluster. Pasted into another shell, its revision would be somebody else's change.
+        string cluster = string.Join(',', session.Endpoints.Select(endpoint => endpoint.Authority));
+        if (!await _yes.ConfirmAsync(session, $"{words.Question} in the cluster at {cluster}? {Effects(revert.Preview)}.", cancellationToken))
         {
             return ExitCode.NotFound;
         }
@@ -209,7 +211,7 @@ internal sealed class RevertCommand
         string text = $"restored {result.Puts}, deleted {result.Deletes}, revision {result.Revision}\n";
         if (revert.IsAtomic)
         {
-            text += $"to undo this: {UndoHint.CommandOf(session, $"undo {result.Revision}")}\n";
+            text += $"to undo this: kvctl undo {result.Revision}\n";
         }
 
         session.Print(RevertOutput.Of(result), HistoryJson.Default.RevertOutput, text);

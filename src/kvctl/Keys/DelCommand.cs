@@ -12,9 +12,13 @@ internal static class DelCommand
     {
         var key = new OptionalArgument("KEY", "The key.");
         var prefix = new TextOption("--prefix", "P",
-            "Delete every key with this prefix, in one revision. More keys than the setting requestCostMax allows are deleted in batches.");
+            "Delete every key with this prefix, in one revision. If that is too large to be undone, says so first, and asks on a terminal.");
         var dryRun = new FlagOption("--dry-run", "List the keys that would be deleted, and change nothing. Needs only the permission to read.");
-        var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete.") { key, prefix, dryRun };
+        var yes = new YesOption();
+        var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete, or if you decline.")
+        {
+            key, prefix, dryRun, yes,
+        };
         command.Aliases.Add("delete");
         command.Aliases.Add("rm");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
@@ -27,7 +31,9 @@ internal static class DelCommand
                 (null, { }) => throw new UsageException("--prefix is empty; it would delete everything"),
                 _ => throw new UsageException("give either a KEY or --prefix P"),
             };
-            int code = dryRun.GetValue(session) ? await PreviewAsync(session, range, cancellationToken) : await DeleteAsync(session, range, cancellationToken);
+            int code = dryRun.GetValue(session)
+                ? await PreviewAsync(session, range, cancellationToken)
+                : await DeleteAsync(session, range, yes, cancellationToken);
             if (code == ExitCode.NotFound && name is not null)
             {
                 await PrefixHint.TryNoteAsync(session, name, "del --prefix PREFIX --dry-run", cancellationToken);
@@ -68,52 +74,57 @@ internal static class DelCommand
             session.Print($"would delete {TextFormat.Count(count, "key")}{warning}\n");
         }
 
+        if (!range.IsOneKey)
+        {
+            await CheckUndoAsync(session, range.Start, cancellationToken);
+        }
+
         return count > 0 ? ExitCode.Ok : ExitCode.NotFound;
     }
 
-    private static async Task<int> DeleteAsync(Session session, KeyRange range, CancellationToken cancellationToken)
+    private static async Task<int> DeleteAsync(Session session, KeyRange range, YesOption yes, CancellationToken cancellationToken)
     {
         if (range.IsOneKey)
         {
             return Report(session, await session.Client.DeleteAsync(range.Start, cancellationToken: cancellationToken));
         }
 
-        List<long> revisions = [];
-        try
+        DeletionResponse? undoable = await CheckUndoAsync(session, range.Start, cancellationToken);
+        if (undoable is null && session.Io.IsInputTerminal && !await yes.ConfirmAsync(session, "Delete the keys anyway?", cancellationToken))
         {
-            DeleteResult result = await DeletePrefixAsync(session, range.Start.ToArray(), (deleted, revision) =>
-            {
-                revisions.Add(revision);
-                session.Note($"deleted {TextFormat.Count(deleted, "key")} so far");
-            }, cancellationToken);
-            if (result.Deleted > 0 && revisions.Count == 0)
-            {
-                revisions.Add(result.Revision);
-            }
+            return ExitCode.NotFound;
+        }
 
-            return Report(session, result);
-        }
-        finally
+        DeleteResult result = await session.Client.DeleteRangeAsync(range, cancellationToken);
+        int code = Report(session, result);
+        if (undoable is not null && result.Deleted > 0)
         {
-            // The hints come last, because a later batch may push an earlier one out of the history.
-            await NoteUndoAsync(session, range, revisions, cancellationToken);
+            string exception = undoable.Leased > 0 ? $"except for {TextFormat.Count(undoable.Leased, "key")} with a lease, " : "";
+            session.Note($"{exception}to undo this: kvctl undo {result.Revision}");
         }
+
+        return code;
     }
 
-    private static async Task NoteUndoAsync(Session session, KeyRange range, List<long> revisions, CancellationToken cancellationToken)
+    /// <returns>The cluster's preview if the deletion could be undone. Otherwise null, after a warning.</returns>
+    private static async Task<DeletionResponse?> CheckUndoAsync(Session session, ByteSequence prefix, CancellationToken cancellationToken)
     {
-        if (revisions.Count > 1 && await UndoHint.WarnIfCompactedAsync(session, range, revisions[0] - 1, cancellationToken))
+        try
         {
-            return;
+            DeletionResponse preview = await session.Client.PreviewDeletionAsync(prefix, cancellationToken);
+            if (preview.Obstacle is null)
+            {
+                return preview;
+            }
+
+            session.Note($"warning: this deletion is too large to be undone, except from a backup. {preview.Obstacle}");
+        }
+        catch (RaftStoreException refused) when (refused.Status == 403)
+        {
+            session.Note("warning: you may not read the whole prefix, so kvctl cannot tell whether this deletion could be undone");
         }
 
-        // After an outage, the previews must not each wait for a timeout.
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(session.Timeout);
-        foreach (long revision in revisions)
-        {
-            session.Note(await UndoHint.OfAsync(session, revision, limit.Token));
-        }
+        return null;
     }
 
     private static int Report(Session session, DeleteResult result)
@@ -132,72 +143,5 @@ internal static class DelCommand
         }
 
         return result.Deleted > 0 ? ExitCode.Ok : ExitCode.NotFound;
-    }
-
-    /// <summary>Deletes a prefix in one request if the server allows it, otherwise page by page in key order. Each page is listed without a cursor, so neither
-    /// compaction nor concurrent writes can end the deletion early.</summary>
-    /// <param name="onPage">Receives the number of keys deleted so far, and the revision of each page.</param>
-    public static async Task<DeleteResult> DeletePrefixAsync(
-        Session session, byte[] prefix, Action<long, long>? onPage, CancellationToken cancellationToken)
-    {
-        KeyRange everything = KeyRange.Prefix(prefix);
-        if (await TryDeleteAsync(session.Client, everything, cancellationToken) is { } atOnce)
-        {
-            return atOnce;
-        }
-
-        long deleted = 0;
-        int pageSize = ListOptions.MaxPageSize;
-        try
-        {
-            while (true)
-            {
-                ListPage page = await session.Client.ListPageAsync(everything, new ListOptions { KeysOnly = true, PageSize = pageSize },
-                    cancellationToken: cancellationToken);
-                bool isLast = page.Entries.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
-
-                // Delete all keys of the page except the last, which is left for the next request.
-                KeyRange batch = isLast ? everything : KeyRange.Between(prefix, Separator(page.Entries[^2].Key, page.Entries[^1].Key));
-                if (await TryDeleteAsync(session.Client, batch, cancellationToken) is not { } result)
-                {
-                    // The cluster refused to delete so many keys at once, so halve the page size.
-                    pageSize = Math.Max(2, pageSize / 2);
-                    continue;
-                }
-
-                deleted += result.Deleted;
-                if (result.Deleted > 0)
-                {
-                    onPage?.Invoke(deleted, result.Revision);
-                }
-
-                if (isLast)
-                {
-                    return new DeleteResult { Applied = true, Revision = result.Revision, Deleted = deleted };
-                }
-            }
-        }
-        catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
-        {
-            session.Note(
-                $"stopped after {TextFormat.Count(deleted, "key")}; run the same command again to delete the rest");
-            throw;
-        }
-    }
-
-    /// <summary>The shortest bound between two keys, because a whole key may be too long for a URL.</summary>
-    private static ByteSequence Separator(ByteSequence lower, ByteSequence upper) => upper.Memory[..(upper.Span.CommonPrefixLength(lower.Span) + 1)];
-
-    /// <summary>Deletes a range. Returns null if the range has more keys than one revision may change.</summary>
-    private static async Task<DeleteResult?> TryDeleteAsync(RaftStoreClient client, KeyRange range, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await client.DeleteRangeAsync(range, cancellationToken);
-        }
-        catch (RaftStoreException e) when (e is { Status: 413, Type: ErrorTypes.RangeTooLarge })
-        {
-            return null;
-        }
     }
 }

@@ -100,8 +100,7 @@ internal sealed class EditCommand
             if (keepsDraft && File.Exists(draft))
             {
                 session.Note($"your text is kept in {draft}");
-                string get = UndoHint.CommandOf(session, $"get {TextFormat.ShellWord(name)}");
-                session.Note($"to compare it with the stored value: {get} | diff - {TextFormat.ShellWord(draft)}");
+                session.Note($"to compare it with the stored value: kvctl get {TextFormat.ShellWord(name)} | diff - {TextFormat.ShellWord(draft)}");
             }
             else if (Directory.GetParent(draft) is { Exists: true } directory)
             {
@@ -140,8 +139,7 @@ internal sealed class EditCommand
             // The key has ended with its lease, which is a change like any other.
         }
 
-        string history = UndoHint.CommandOf(session, $"history {TextFormat.ShellWord(_key.GetValue(session))}");
-        session.Note($"edit: not applied. The key changed while you edited it; see {history}");
+        session.Note($"edit: not applied. The key changed while you edited it; see kvctl history {TextFormat.ShellWord(_key.GetValue(session))}");
         return ExitCode.ConditionFailed;
     }
 

@@ -64,7 +64,7 @@ internal static class PutCommand
             PutResult result = await session.Client.PutAsync(keyBytes, bytes, putOptions, cancellationToken);
             if (result.Applied && bytes.Length == 0 && text != "")
             {
-                session.Note($"warning: the input was empty, so the value is now empty; {await UndoHint.OfAsync(session, result.Revision, cancellationToken)}");
+                session.Note($"warning: the input was empty, so the value is now empty; to undo this: kvctl undo {result.Revision}");
             }
 
             return Report(session, putOptions, result);

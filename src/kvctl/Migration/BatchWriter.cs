@@ -31,7 +31,7 @@ internal static class BatchWriter
                 if (done == 0 && !plan.IsAtomic)
                 {
                     string scope = prefix.IsEmpty ? "every other later change in the whole store" : "the prefix's later changes";
-                    string revert = UndoHint.CommandOf(session, $"revert {TextFormat.ShellWord(prefix.ToString())} --to {revision - 1}");
+                    string revert = $"kvctl revert {TextFormat.ShellWord(prefix.ToString())} --to {revision - 1}";
                     session.Note($"to undo it and {scope}: {revert} (with --from-backup, if the history has no room for the old values)");
                 }
 

@@ -27,6 +27,7 @@ internal static class FloodRequests
         ["/v1/prefixes/largest"] = "/v1/prefixes/largest?prefix=t/",
         ["/v1/changes"] = "/v1/changes?prefix=t/",
         ["/v1/diff"] = "/v1/diff?prefix=t/&from=1",
+        ["/v1/deletion"] = "/v1/deletion?prefix=t/",
         ["/v1/revert"] = "/v1/revert?prefix=t/&to=1",
         ["/v1/leases/{lease}"] = $"/v1/leases/{Lease}",
         ["/ui/{**file}"] = "/ui/vendor/uplot/uplot.js",

@@ -43,6 +43,7 @@ internal static class RevocationTable
         .. Each("GET /v1/kv/{**key}", "PUT /v1/kv/{**key}", "DELETE /v1/kv/{**key}", "GET /v1/kv?prefix=k", "PUT /v1/kv?key64=aw", "DELETE /v1/kv?prefix=k"),
         .. Each("POST /v1/increment?key=k", "GET /v1/watch?key=k&from_revision=1", "GET /v1/prefixes", "GET /v1/prefixes/largest", "GET /v1/revision"),
         .. Each("GET /v1/changes?prefix=k", "GET /v1/diff?prefix=k&from=1", "GET /v1/revert?prefix=k&to=1", "GET /v1/snapshot"),
+        .. Each("GET /v1/deletion?prefix=k"),
         .. Each("GET /v1/leases", "GET /v1/leases/{lease}", "DELETE /v1/leases/{lease}", "POST /v1/leases/{lease}/keepalive", "POST /v1/sessions"),
         .. Each("GET /v1/locks", "GET /v1/locks/{**name}?lease=1", "POST /v1/locks/{**name}", "DELETE /v1/locks/{**name}?token=1"),
         .. Each("GET /v1/quotas", "DELETE /v1/quotas?prefix=k", "GET /v1/cluster/settings", "POST /v1/cluster/transfer", "POST /v1/cluster/finalize"),

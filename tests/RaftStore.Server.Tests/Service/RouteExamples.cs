@@ -35,6 +35,7 @@ internal static class RouteExamples
         ["GET /v1/prefixes/largest"] = ($"/v1/prefixes/largest?prefix={Prefix}", ""),
         ["GET /v1/changes"] = ($"/v1/changes?prefix={Prefix}", ""),
         ["GET /v1/diff"] = ($"/v1/diff?prefix={Prefix}&from=1", ""),
+        ["GET /v1/deletion"] = ($"/v1/deletion?prefix={Prefix}", ""),
         ["GET /v1/revert"] = ($"/v1/revert?prefix={Prefix}&to=1", ""),
         ["POST /v1/revert"] = ($"/v1/revert?prefix={Prefix}", """{"to":"1"}"""),
         ["GET /v1/watch"] = ($"/v1/watch?key={Prefix}", ""),

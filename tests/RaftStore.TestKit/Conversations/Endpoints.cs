@@ -68,7 +68,7 @@ internal static class Endpoints
 
     private static readonly Endpoint[][] Others =
     [
-        Get("/v1/prefixes", "/v1/prefixes/largest", "/v1/revision", "/v1/revert?prefix=write/&to=1s", "/v1/quotas"),
+        Get("/v1/prefixes", "/v1/prefixes/largest", "/v1/revision", "/v1/deletion?prefix=write/", "/v1/revert?prefix=write/&to=1s", "/v1/quotas"),
         Get("/v1/leases", "/v1/leases/1$n", "/v1/locks", "/v1/locks/lock$n"),
         Get("/v1/backups", "/v1/cluster", "/v1/cluster/settings", "/v1/status", "/v1/events", "/v1/traffic"),
         Get("/metrics", "/openapi.json"),

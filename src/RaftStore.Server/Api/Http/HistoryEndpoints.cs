@@ -22,6 +22,8 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
             .Describe<ChangeLogResponse>("List the revisions that changed a range, with their times and authors", KeyQuery.Log.Rows);
         routes.MapGet("/v1/diff", DiffAsync)
             .Describe<DiffResponse>("List the keys that differ between two moments", KeyQuery.Diff.Rows);
+        routes.MapGet("/v1/deletion", PreviewDeletionAsync)
+            .Describe<DeletionResponse>("Show whether the deletion of a range could be undone", KeyQuery.DeleteRange.Rows);
         routes.MapGet("/v1/revert", PreviewAsync).WithMetricName("revert")
             .Describe<RevertResponse>("Show what a revert would do", KeyQuery.Preview.Rows);
         routes.MapPost("/v1/revert", RevertAsync).WithMetricName("revert")
@@ -69,6 +71,14 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
             return problem;
         });
     }
+
+    /// <summary>Handles <c>GET /v1/deletion</c>.</summary>
+    private ValueTask<Problem?> PreviewDeletionAsync(HttpContext context, ApiRequest request) =>
+        ReadAsync(context, request, KeyQuery.DeleteRange.Check(request.Target), async read =>
+        {
+            DeletionResponse preview = await history.PreviewDeletionAsync(context.ScanCall(), read.Reader!, KeyQuery.RangeOf(request.Target));
+            return common.WriteJson(context.Response, preview, preview.Revision);
+        });
 
     /// <summary>Handles <c>GET /v1/revert</c>.</summary>
     private async ValueTask<Problem?> PreviewAsync(HttpContext context, ApiRequest request)

@@ -54,7 +54,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
             left alone because of a lease: 1 key
                 app/lock
             restored {keys + 1}, deleted 1, revision {last + 1}
-            to undo this: kvctl undo {last + 1} --endpoints {_cluster.Nodes[0].Endpoint}
+            to undo this: kvctl undo {last + 1}
 
             """, ran.Text);
         Assert.Equal(then, await ListAsync());

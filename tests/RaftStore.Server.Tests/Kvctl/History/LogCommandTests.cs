@@ -29,7 +29,7 @@ public sealed class LogCommandTests
             9  2020-01-01T12:00:00.000Z  ada  1000 deletes
                 delete p/big/1
                 and 999 more: kvctl diff p/big/ --from 8 --to 9 --keys-only
-                to undo this: kvctl undo 9 --endpoints {server.Endpoint}
+                to undo this: kvctl undo 9
             8  2020-01-01T12:00:00.000Z?  ci (token)  put p/a
             7  9020-01-01T12:00:00.000Z?  bob  put p/a
             6  unknown  unknown  put p/a
@@ -46,7 +46,7 @@ public sealed class LogCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "log", "--min-deletes", "100");
 
-        Assert.EndsWith($"and 999 more: kvctl diff '' --from 8 --to 9 --keys-only\n    to undo this: kvctl undo 9 --endpoints {server.Endpoint}\n", ran.Text);
+        Assert.EndsWith("and 999 more: kvctl diff '' --from 8 --to 9 --keys-only\n    to undo this: kvctl undo 9\n", ran.Text);
         Assert.Contains("min_deletes=100", server.Requests[0].Target);
     }
 

@@ -25,7 +25,7 @@ public sealed class RevertCommandTests
             left alone because of a lease: 1 key
                 p/held
             restored 12, deleted 0, revision 15
-            to undo this: kvctl undo 15 --endpoints {server.Endpoint}
+            to undo this: kvctl undo 15
 
             """, ran.Text);
         Assert.Equal("""/v1/revert?prefix=p/ {"to":"4","unchangedSince":9}""", $"{server.Requests[^1].Target} {server.Requests[^1].BodyText}");

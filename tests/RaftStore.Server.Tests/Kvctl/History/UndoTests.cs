@@ -25,7 +25,7 @@ public sealed class UndoTests : IAsyncLifetime
     {
         await Enumerable.Range(0, 12).Aggregate(_client.Txn(), (txn, i) => txn.Put($"app/{i}", "v")).CommitAsync();
         Assert.EndsWith("app/9\nwould delete 12 keys\n", await OkAsync("del --prefix app/ --dry-run"));
-        (await RunAsync("del --prefix app/")).AssertReports(0, "kvctl undo 3 --endpoints ");
+        (await RunAsync("del --prefix app/")).AssertExit(0, "deleted 12, revision 3\n", "kvctl: to undo this: kvctl undo 3\n");
         await _client.PutAsync("app/later", "kept");
 
         string log = await OkAsync("log --min-deletes 2");
@@ -60,21 +60,55 @@ public sealed class UndoTests : IAsyncLifetime
 
         await OkAsync("undo 2 --prefix a/ --yes");
         Assert.Equal("b/1\tlater\nleased\tv\n", await OkAsync("list"));
-        (await RunAsync("del --prefix leased")).AssertReports(0, "cannot be brought back");
-        await OkAsync("settings set requestCostMax=2");
-        (await RunAsync("del --prefix b/")).AssertReports(0, "after raising the setting requestCostMax");
+        (await RunAsync("del --prefix leased")).AssertReports(0, "except for 1 key with a lease");
     }
 
     [Fact]
-    public async Task Delete_InBatchesThatExceedTheHistory_NamesOneRevertFromABackup()
+    public async Task Undo_PastedForAnotherCluster_NamesThatClusterAndNeedsAnAnswer()
     {
-        await OkAsync("settings set quotaBytes=16MiB");
-        await Concurrently.RunAsync(12, i => _client.PutAsync($"u/{i}", new byte[500_000]));
+        await OkAsync("put theirs v");
+
+        (await RunAsync("undo 2")).AssertReports(2, $"Undo revision 2 in the cluster at {_cluster.Nodes[0].Endpoint.Authority}?");
+
+        Assert.Equal("v", await OkAsync("get theirs"));
+    }
+
+    [Fact]
+    public async Task Delete_MoreKeysThanOneRevisionMayHave_DeletesNothing()
+    {
+        await Enumerable.Range(0, 12).Aggregate(_client.Txn(), (txn, i) => txn.Put($"app/{i}", "v")).CommitAsync();
         await OkAsync("settings set requestCostMax=4");
 
-        Shell.Ran ran = await RunAsync("del --prefix u/");
+        (await RunAsync("del --prefix app/")).AssertReports(2, "delete longer prefixes one by one");
 
-        Assert.Equal("kvctl revert u/ --to 13 --from-backup", Assert.Single(Regex.Matches(ran.Error, "kvctl undo|kvctl revert.*backup")).Value);
+        Assert.Equal(12, await _client.CountAsync(KeyRange.All));
+    }
+
+    [Theory]
+    [InlineData("quotaBytes", "1000000", "historyPercent")]
+    [InlineData("requestCostMax", "100", "requestCostMax")]
+    public async Task Delete_TooLargeToBeUndone_SaysSoFirstThroughAFollowerAndToAnyUser(string setting, string value, string advice)
+    {
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new RaftStoreTestClusterOptions { UseAuthentication = true });
+        using RaftStoreClient root = cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
+        await cluster.AddUserAsync("ada", "a long password", ["u/"]);
+        await root.Maintenance.ChangeSettingsAsync(new Dictionary<string, string> { [setting] = value });
+        await root.Txn().Put("u/1", new byte[150_000]).Put("u/2", new byte[150_000]).CommitAsync();
+        RaftStoreTestNode leader = await cluster.WaitForLeaderAsync();
+        Uri follower = cluster.Nodes.First(node => node != leader).Endpoint;
+
+        Shell.Ran dryRun = await DeleteAsync(isTerminal: false, "--dry-run");
+        Shell.Ran declined = await DeleteAsync(isTerminal: true);
+        Assert.Equal((0, 1, 2), (dryRun.Code, declined.Code, await root.CountAsync(KeyRange.All)));
+        Shell.Ran deleted = await DeleteAsync(isTerminal: true, "--yes");
+
+        Assert.All([dryRun, declined, deleted], ran => Assert.Matches($"(?s)too large to be undone.*{advice}", ran.Error));
+        Assert.DoesNotContain("kvctl undo", deleted.Error);
+        Assert.Equal((0, 0), (deleted.Code, await root.CountAsync(KeyRange.All)));
+
+        Task<Shell.Ran> DeleteAsync(bool isTerminal, params string[] more) => Shell.RunAsync(
+            ["del", "--prefix", "u/", "--user", "ada", "--timeout", "80s", "--endpoints", $"{follower}", .. more],
+            "n\n"u8.ToArray(), isTerminal, variable => variable == "KVCTL_PASSWORD" ? "a long password" : null);
     }
 
     [Fact]

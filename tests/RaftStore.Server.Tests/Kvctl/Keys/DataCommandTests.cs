@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using RaftStore.Kvctl.Tests.Fakes;
@@ -175,76 +174,15 @@ public sealed class DataCommandTests
     }
 
     [Fact]
-    public async Task Del_PrefixWithTooManyKeys_DeletesInBatches()
+    public async Task Del_PrefixThatTheAccountMayOnlyWrite_WarnsAndPromisesNoUndo()
     {
-        using var server = new ScriptedServer((request, before) => (request.Method, before) switch
-        {
-            ("DELETE", 0) => Reply.Problem(413, "range-too-large", "not-applied"),
-            ("GET", 1) => Reply.Json(200,
-                """{"revision":9,"count":2,"more":true,"cursor":"c","items":[{"key":"cC8x","createRevision":1,"modRevision":1,"version":1},{"key":"cC8y","createRevision":2,"modRevision":2,"version":1}]}"""),
-            ("DELETE", 2) => Reply.Json(200, """{"revision":10,"deleted":7000}"""),
-            ("GET", _) => Reply.Json(200, """{"revision":10,"count":1,"more":false,"items":[{"key":"cC8y","createRevision":2,"modRevision":2,"version":1}]}"""),
-            _ => Reply.Json(200, """{"revision":11,"deleted":5}"""),
-        });
-
-        Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/", "-o", "json");
-
-        ran.AssertExit(0, """{"revision":11,"deleted":7005}""" + "\n");
-        Assert.Matches("deleted 7000 keys so far.*\n.*\n.*kvctl undo 10 .*\n.*kvctl undo 11 .*\n$", ran.Error);
-        Assert.Equal(
-            ["/v1/kv?prefix=p/", "/v1/kv?prefix=p/&keys_only=true&limit=1000", "/v1/kv?start=p/&end=p/2",
-                "/v1/kv?prefix=p/&keys_only=true&limit=1000", "/v1/kv?prefix=p/", "/v1/revert?prefix64=&undo=10", "/v1/revert?prefix64=&undo=11"],
-            server.Requests.Select(request => request.Target).Where(target => !target.Contains("revision=9")));
-    }
-
-    [Fact]
-    public async Task Del_OneKeyAllowedPerDeletion_DeletesThemAll()
-    {
-        List<string> keys = ["p/1", "p/2", "p/3"];
-        using var server = new ScriptedServer(request =>
-        {
-            if (request.Method == "GET")
-            {
-                int limit = int.Parse(request.Target.Split("limit=")[1], CultureInfo.InvariantCulture);
-                string items = string.Join(',',
-                    keys.Take(limit)
-                    .Select(key => $$"""{"key":"{{Convert.ToBase64String(Encoding.UTF8.GetBytes(key))}}","createRevision":1,"modRevision":1,"version":1}"""));
-                return Reply.Json(200,
-                    $$"""{"revision":9,"count":{{Math.Min(limit, keys.Count)}},"more":{{(keys.Count > limit ? "true,\"cursor\":\"c\"" : "false")}},"items":[{{items}}]}""");
-            }
-
-            string end = request.Target.Contains("end=") ? request.Target.Split("end=")[1] : "p0";
-            if (keys.Count(key => string.CompareOrdinal(key, end) < 0) > 1)
-            {
-                return Reply.Problem(413, "range-too-large", "not-applied");
-            }
-
-            return Reply.Json(200, $$"""{"revision":10,"deleted":{{keys.RemoveAll(key => string.CompareOrdinal(key, end) < 0)}}}""");
-        });
-
-        Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/", "-o", "json");
-
-        ran.AssertExit(0, """{"revision":10,"deleted":3}""" + "\n");
-        Assert.Empty(keys);
-    }
-
-    [Fact]
-    public async Task Del_ConnectionLostMidway_ExitsWith5AndTheCount()
-    {
-        using var server = new ScriptedServer((request, before) => (request.Method, before) switch
-        {
-            ("DELETE", 0) => Reply.Problem(413, "range-too-large", "not-applied"),
-            ("GET", _) => Reply.Json(200,
-                """{"revision":9,"count":2,"more":true,"cursor":"c","items":[{"key":"cC8x","createRevision":1,"modRevision":1,"version":1},{"key":"cC8y","createRevision":2,"modRevision":2,"version":1}]}"""),
-            ("DELETE", 2) => Reply.Json(200, """{"revision":10,"deleted":7000}"""),
-            _ => Reply.Close,
-        });
+        using var server = new ScriptedServer(
+            request => request.Method == "GET" ? Reply.Problem(403, "forbidden", null) : Reply.Json(200, """{"revision":8,"deleted":2}"""));
 
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/");
 
-        ran.AssertReports(5, "stopped after 7000 keys");
-        Assert.Contains("kvctl undo 10", ran.Error);
-        Assert.Contains("outcome unknown", ran.Error);
+        ran.AssertReports(0, "cannot tell whether this deletion could be undone");
+        Assert.DoesNotContain("kvctl undo", ran.Error);
     }
 
     [Theory]
