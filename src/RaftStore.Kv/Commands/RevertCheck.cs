@@ -1,3 +1,4 @@
+using System.Collections;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
@@ -26,6 +27,9 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 
     /// <summary>The size of the added keys and their values at the target revision.</summary>
     internal long TargetBytes { get; private set; }
+
+    /// <summary>The bytes that history may take after the revert.</summary>
+    private long HistoryRoomBytes => Math.Clamp(_state.Limits.EffectiveQuotaBytes - _state.LiveBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);
 
     /// <summary>True if a revert writes a key, given its version at the target revision and its newest version.</summary>
     internal static bool IsReverted(KeyVersion? target, KeyVersion current) => !DiffScan.HasLease(target, current) && DiffScan.Differs(target, current);
@@ -91,7 +95,51 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         return _refusal is null;
     }
 
-    /// <summary>Call this after the last key.</summary>
+    /// <summary>Refuses a revert that would push a revision out of the history, but takes it back only in part. Nobody could take back the rest. Call this
+    /// after the last key. It runs lazily, one step per yield.</summary>
+    /// <param name="range">The revert's keys.</param>
+    /// <param name="to">The revert's target revision.</param>
+    internal IEnumerable CheckLostHistory(KeyRange range, long to)
+    {
+        if (_refusal is not null || Puts + Deletes == 0)
+        {
+            yield break;
+        }
+
+        // The last revisions with a key inside the range, and with one outside.
+        long inside = -1;
+        long outside = -2;
+        int events = 0;
+        foreach (KeyVersion lost in _state.EventsToDrop(_state.HistoryBytes + _historyBytes - HistoryRoomBytes))
+        {
+            if (lost.ModRevision > unchangedSince || !Charge(1))
+            {
+                yield break;
+            }
+
+            if (range.Contains(lost.Key))
+            {
+                inside = lost.ModRevision;
+            }
+            else
+            {
+                outside = lost.ModRevision;
+            }
+
+            if (inside == outside && inside > to)
+            {
+                _refusal = entry.Unchanged(KvStatus.RangeTooLarge);
+                yield break;
+            }
+
+            if (++events % RangeScan.KeysPerStep == 0)
+            {
+                yield return null;
+            }
+        }
+    }
+
+    /// <summary>Call this last.</summary>
     /// <returns>The result if the revert is refused; otherwise null.</returns>
     internal KvResult? Finish()
     {
@@ -105,11 +153,10 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
             return entry.Unchanged(KvStatus.PrefixQuotaReached) with { Quota = _state.Quotas.Refuse(exceeded) };
         }
 
-        long quotaBytes = _state.Limits.EffectiveQuotaBytes;
-        bool fits = _putBytes <= MaxPutBytes(_state.Limits, quotaBytes - _state.UsedBytes);
+        bool fits = _putBytes <= MaxPutBytes(_state.Limits, _state.Limits.EffectiveQuotaBytes - _state.UsedBytes);
 
         // The replaced versions must stay in the history, or the revert could not be reverted, and no watcher would see it.
-        fits &= _historyBytes <= Math.Clamp(quotaBytes - _state.LiveBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);
+        fits &= _historyBytes <= HistoryRoomBytes;
         if (Puts > 0 && !_state.HasCapacityFor(_growthBytes))
         {
             return entry.Unchanged(KvStatus.QuotaReached);

@@ -140,6 +140,14 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
             }
         }
 
+        if (!IsWholeRevision)
+        {
+            foreach (object? step in check.CheckLostHistory(Range, To))
+            {
+                yield return step;
+            }
+        }
+
         if (check.Finish() is { } refusal)
         {
             entry.Result = refusal;

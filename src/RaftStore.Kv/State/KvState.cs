@@ -347,6 +347,28 @@ internal sealed class KvState
         return true;
     }
 
+    /// <summary>The events that history would drop to shrink by some bytes, oldest first. The events of a revision are dropped together.</summary>
+    internal IEnumerable<KeyVersion> EventsToDrop(long bytes)
+    {
+        long revision = 0;
+        for (long position = _oldestEvent; position < Versions.Events.End; position++)
+        {
+            KeyVersion oldest = Versions.EventAt(position);
+            if (bytes <= 0 && oldest.ModRevision != revision)
+            {
+                yield break;
+            }
+
+            revision = oldest.ModRevision;
+            if (oldest.Version != 1)
+            {
+                bytes -= Versions[ReplacedAddress(oldest)].StoredBytes + KvLimits.VersionOverheadBytes + (oldest.IsTombstone ? KvLimits.TombstoneBytes : 0);
+            }
+
+            yield return oldest;
+        }
+    }
+
     /// <summary>Raises the revision to at least the given value, and compacts all history.</summary>
     internal void BumpRevision(long revision) => CompactedRevision = Revision = Math.Max(Revision, revision);
 
@@ -406,6 +428,13 @@ internal sealed class KvState
         || IsHistoryTooLarge
         || (Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs);
 
+    private long ReplacedAddress(in KeyVersion version)
+    {
+        long? address = version.IsTombstone ? version.DeletedAddress : Versions.FindReplaced(version.Key, version.Stamp)?.Address;
+        KvInvariant.Check(address is not null, "history holds an event, but not the version that it replaced");
+        return address.Value;
+    }
+
     // When an event is dropped from history, removes the version that the event replaced.
     private void DropSuperseded(in KeyVersion version)
     {
@@ -414,9 +443,7 @@ internal sealed class KvState
             return;
         }
 
-        long? address = version.IsTombstone ? version.DeletedAddress : Versions.FindReplaced(version.Key, version.Stamp)?.Address;
-        KvInvariant.Check(address is not null, "history holds an event, but not the version that it replaced");
-        KvItemSpan replaced = Versions.ItemAt(address.Value);
+        KvItemSpan replaced = Versions.ItemAt(ReplacedAddress(version));
         _totals.Remove(replaced);
         _droppedBytes += replaced.Length + KvLimits.VersionOverheadBytes;
         HasDroppedRevision &= _droppedBytes <= Math.Clamp(Limits.EffectiveQuotaBytes / 16, 2 << 20, 32 << 20);

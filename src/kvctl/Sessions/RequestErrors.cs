@@ -104,7 +104,7 @@ internal static class RequestErrors
         { Code: RaftStoreErrorCode.ConditionFailed } when command == "undo" => " To take back the later changes too, use kvctl revert.",
         { Status: 403 } when command == "undo" => " With --prefix, you may be able to undo a part of the revision.",
         { Status: 413 or 507 } when command is "undo" or "revert" =>
-            " Before you delete keys or take back only a part, save the old values: kvctl export PREFIX --at LAST_GOOD_REVISION >FILE.",
+            " Before you delete keys, save the old values: kvctl export PREFIX --at LAST_GOOD_REVISION >FILE.",
         { Status: 413 } when command == "del" => " A deletion is one revision, so delete longer prefixes one by one.",
         { Status: 414 } => " The key is too long for a URL; use kvctl txn.",
         { Code: RaftStoreErrorCode.WrongCluster, Status: not null } =>

@@ -178,6 +178,46 @@ public sealed class RevertTests
         Assert.Equal(items, Items);
     }
 
+    // Defect: the restored values pushed the deletion out of the history, and the rest of its keys were lost.
+    [Theory]
+    [InlineData(true, 0, true)]
+    [InlineData(true, -1, false)]
+    [InlineData(false, 0, true)]
+    [InlineData(false, -1, false)]
+    public void Revert_OfAPartOfADeletionInANearlyFullStore_NeverLosesTheRest(bool isUndo, int spareBytes, bool fits)
+    {
+        const int keyBytes = 3 + 1000 + KvLimits.VersionOverheadBytes;
+        Put("p/1", new string('v', 1000));
+        Put("p/2", new string('v', 1000));
+        long deletion = Apply(new DeleteRangeCommand(KeyRange.Prefix(Bytes.Of("p/"))).ToBytes()).Revision;
+
+        // The store has room for the deletion's history and one restored key. The older history may go.
+        long quotaBytes = View.LiveBytes + (2 * (keyBytes + KvLimits.TombstoneBytes)) + keyBytes + spareBytes;
+        _store.State.Limits = View.Limits with { QuotaBytes = quotaBytes, HistoryPercent = 90 };
+        RevertCommand part = isUndo ? RevertCommand.Undo(Bytes.Of("p/1"), deletion) : new RevertCommand(Bytes.Of("p/1"), deletion - 1);
+
+        Assert.Equal(fits ? KvStatus.Done : KvStatus.RangeTooLarge, new Step(part.ToBytes()).ApplyTo(_store).Status);
+
+        // This revert pushes the deletion out too, but leaves nothing of it behind.
+        Assert.Equal(fits ? 1 : 2, Apply(new RevertCommand(Bytes.Of("p/"), deletion - 1).ToBytes()).Version);
+    }
+
+    [Fact]
+    public void Undo_OfAPartOfAnOverwriteThatFillsTheHistory_IsRefused()
+    {
+        Set("quotaBytes", 64 << 10);
+        KvOperations puts = new();
+        puts.Put(new PutCommand("p/1"u8, new byte[6000]));
+        puts.Put(new PutCommand("p/2"u8, new byte[6000]));
+        Put("p/1", new string('v', 6000));
+        Put("p/2", new string('v', 6000));
+        long overwrite = Apply(new KvTransaction([], puts, new KvOperations()).ToBytes()).Revision;
+
+        AssertRefused(KvStatus.RangeTooLarge, RevertCommand.Undo(Bytes.Of("p/1"), overwrite).ToBytes());
+
+        Assert.Equal(2, Apply(RevertCommand.Undo(default, overwrite).ToBytes()).Version);
+    }
+
     // Snapshots are due after a number of steps, and the entry itself is too short to cause one.
     [Fact]
     public void Revert_ComparesLongValuesAndChangesNothing_CountsThemAsSteps()
