@@ -75,7 +75,7 @@ internal sealed class EditCommand
         try
         {
             _isEditorOpen = true;
-            int editorCode = await RunEditorAsync(session, draft);
+            int editorCode = await RunEditorAsync(session, draft, cancellationToken);
             _isEditorOpen = false;
             byte[] edited = await ReadDraftAsync(draft, stored.Value);
             keepsDraft = !stored.Value.Span.SequenceEqual(edited);
@@ -159,15 +159,16 @@ internal sealed class EditCommand
         }
     }
 
-    /// <summary>Runs the editor through a shell, because the variable may hold options.</summary>
+    /// <summary>Runs the editor through a shell, because the variable may hold options. A cancellation leaves it open, because it may hold
+    /// unsaved text.</summary>
     /// <returns>Its exit code.</returns>
-    private static async Task<int> RunEditorAsync(Session session, string draft)
+    private static async Task<int> RunEditorAsync(Session session, string draft, CancellationToken cancellationToken)
     {
         string editor = session.Io.Variable("EDITOR") ?? session.Io.Variable("VISUAL") ?? "vi";
         try
         {
             using Process process = Process.Start("/bin/sh", ["-c", $"trap : INT; {editor} \"$1\"", "kvctl", draft]);
-            await process.WaitForExitAsync(CancellationToken.None);
+            await process.WaitForExitAsync(cancellationToken);
             return process.ExitCode;
         }
         catch (Win32Exception)

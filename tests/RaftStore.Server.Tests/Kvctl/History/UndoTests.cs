@@ -196,20 +196,22 @@ public sealed class UndoTests : IAsyncLifetime
         Directory.Delete(Path.GetDirectoryName(draft)!, recursive: true);
     }
 
+    // After SIGTERM, this editor stays open until the test has deleted its file.
     [Theory]
-    [InlineData("INT", 0, "new")]
-    [InlineData("TERM", 4, "old")]
-    public async Task Edit_SignalWhileTheEditorIsOpen_SavesOnlyAfterCtrlC(string signal, int code, string value)
+    [InlineData("kill -INT $PPID; sleep 3; echo new >", 0, "new")]
+    [InlineData("exec >/dev/null 2>&1; kill -TERM $PPID; while [ -e \"$1\" ]; do sleep 0.1; done; :", 4, "old")]
+    public async Task Edit_SignalWhileTheEditorIsOpen_IgnoresCtrlCAndEndsAtOnceOnSigterm(string editor, int code, string value)
     {
         using TempDirectory drafts = new();
         await OkAsync("put k old");
-        string[] environment = [$"TMPDIR={drafts.PathOf("")}", "VISUAL=", $"EDITOR=kill -{signal} $PPID; sleep 3; echo new >"];
+        string[] environment = [$"TMPDIR={drafts.PathOf("")}", "VISUAL=", $"EDITOR={editor}"];
         string[] edit = [.. ServerProgram.KvctlCommand, "edit", "k", "--timeout", "80s", "--endpoints", $"{_cluster.Nodes[0].Endpoint}"];
 
         using ServerProcess kvctl = ServerProcess.StartProgram(["env", .. environment, .. edit]);
 
         Assert.Equal(code, await kvctl.ExitCodeAsync());
         Assert.Equal(value, await OkAsync("get k"));
+        Assert.Equal(code != 0, Directory.GetFiles(drafts.PathOf(""), "value.txt", SearchOption.AllDirectories).Length > 0);
     }
 
     [Fact]
