@@ -123,7 +123,7 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
 
         if (replay.TablesInDoubt is { } tables && !point.KeysOnly)
         {
-            Doubt($"users or settings changed at {Range(tables)}, and no file holds them as they were at the requested point"
+            Doubt($"users or settings may have changed at {Range(tables)}, and no file holds them as they were at the requested point"
                 + string.Concat(absent.Where(file => file.Revision >= tables.First && file.Revision <= tables.Last).Select(file => $". {file.Path} is missing"))
                 + ". Choose another point");
         }

@@ -59,8 +59,6 @@ internal static class ChangeArchiveFormat
     internal static TableView[] TablesOf(TableViews all) =>
         [all.Get<SettingsView>(), all.Get<AuthView>(), all.Get<RulesVersionView>(), all.Get<QuotasView>().WithoutUsage(), all.Get<FormerAccountsView>()];
 
-    internal static UInt128 HashOfTables(TableViews all) => new TableViews(TablesOf(all)).Hash;
-
     /// <summary>Packs two u32 fields into one i64 field.</summary>
     internal static long Pack(uint first, int second) => ((long)second << 32) | first;
 

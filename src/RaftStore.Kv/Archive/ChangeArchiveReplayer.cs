@@ -64,8 +64,8 @@ public sealed class ChangeArchiveReplayer
     /// <summary>The revisions that the store may have had at the target time, if the times of changes leave a choice. The replay stops at the first.</summary>
     public (long First, long Last)? KeysInDoubt { get; private set; }
 
-    /// <summary>If the archive lacks the users and settings that were in force at the target: the revisions between which they changed. The replay keeps the
-    /// earlier ones.</summary>
+    /// <summary>If the archive lacks the users and settings that were in force at the target: the revisions between which they may have changed. The
+    /// replay keeps the earlier ones.</summary>
     public (long First, long Last)? TablesInDoubt
     {
         get
@@ -237,21 +237,14 @@ public sealed class ChangeArchiveReplayer
     private bool HasTablesOfTarget(ChangeArchiveReader list)
     {
         TableChange[] changes = [.. Unused(list)];
-        bool followsStore = list == _laterTables[0];
         if (changes.Length == 0)
         {
             // A list leaves out the changes from before its first revision, which only the lists before it can place.
-            return followsStore;
+            return list == _laterTables[0];
         }
 
-        if (Array.TrueForAll(changes, change => OrderOf(change, list) == ReplayOrder.Before))
-        {
-            return true;
-        }
-
-        // One change that left the tables equal, such as a node's start from a snapshot, needs no place. Several may have undone each other.
-        return followsStore && changes.Length == 1
-            && ChangeArchiveFormat.HashOfTables(list.Tables.Freeze()) == ChangeArchiveFormat.HashOfTables(_state.Tables.Freeze());
+        // Tables that equal the store's prove nothing, because the changes may have undone each other.
+        return Array.TrueForAll(changes, change => OrderOf(change, list) == ReplayOrder.Before);
     }
 
     private void UseTables(ChangeArchiveReader changes)

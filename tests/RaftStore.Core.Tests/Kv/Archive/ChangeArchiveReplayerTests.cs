@@ -190,16 +190,29 @@ public sealed class ChangeArchiveReplayerTests
     }
 
     [Fact]
-    public void Replay_ListOfANodeThatStartedFromALaterSnapshot_DoubtsOnlyTablesThatDiffer()
+    public void Replay_ListOfANodeThatStartedFromALaterSnapshot_IsInDoubtOnlyUpToThatSnapshot()
     {
         byte[] backup = StartClockAndBackUp();
         Array.ForEach([Put("a"), Put("b")], one => Apply(one));
         _store = SnapshotBytes.Reload(_store);
-        Assert.Null(Replay(backup, [Archive(1)], ReplayTarget.AtRevision(2)).Replayer.TablesInDoubt);
+        Apply(Put("c"));
 
-        Array.ForEach([QuotaTests.Set("q", 1), Put("c")], one => Apply(one));
-        _store = SnapshotBytes.Reload(_store);
-        Assert.Equal((1, 4), Replay(backup, [Archive(1)], ReplayTarget.AtRevision(2)).Replayer.TablesInDoubt);
+        Assert.Equal((1, 3), Replay(backup, [Archive(1)], ReplayTarget.AtRevision(2)).Replayer.TablesInDoubt);
+        Assert.Equal(4, Restore(backup, [Archive(1)], lastRevision: 4).Revision);
+        Assert.Equal(4, Restore(backup, [Archive(1)]).Revision);
+    }
+
+    // Defect: a quota was set and removed before a restart. A restore between the two changes lacked it, and reported no doubt.
+    [Fact]
+    public void Replay_EveryOrderOfPutsQuotasRestartsAndLists_IsExactOrInDoubt()
+    {
+        string[] orders = [""];
+        for (int length = 0; length < 5; length++)
+        {
+            orders = [.. orders.SelectMany(_ => "pqrl", (order, step) => order + step)];
+        }
+
+        Assert.All(orders, AssertExactOrInDoubt);
     }
 
     // Defect: after an outage, the changes that were not archived yet were dated later by the length of the outage.
@@ -381,9 +394,50 @@ public sealed class ChangeArchiveReplayerTests
 
         Assert.Equal(Tables(store.Current), Tables(Restore(backup, lists)));
 
-        static UInt128 Tables(KvView view) => ChangeArchiveFormat.HashOfTables(view.Summary.Tables);
+        static UInt128 Tables(KvView view) => new TableViews(ChangeArchiveFormat.TablesOf(view.Summary.Tables)).Hash;
 
         static string[] Items(KvView view) => [.. view.ItemsAt(view.Revision).Select(item => $"{Bytes.Describe(item)} {view.AttributionOf(item.Key.Span)}")];
+    }
+
+    /// <param name="order">One letter for each step: a put, setting or removing a quota, a restart, or a list.</param>
+    private void AssertExactOrInDoubt(string order)
+    {
+        _store.Dispose();
+        _store = new KvStore();
+        byte[] backup = StartClockAndBackUp();
+        List<byte[]> lists = [];
+        List<(long Revision, long TimeMs, int Quotas)> puts = [];
+        long archived = 1;
+        foreach (char step in order + "l")
+        {
+            int quotas = _store.Current.Table<QuotasView>().All.Count;
+            switch (step)
+            {
+                case 'p':
+                    Apply(Put("k"), elapsedMs: 10);
+                    puts.Add((_store.Current.Revision, _store.Current.ClusterTimeMs, quotas));
+                    break;
+                case 'q':
+                    Apply(quotas == 0 ? QuotaTests.Set("q", 1) : QuotaTests.Set("q"), elapsedMs: 10);
+                    break;
+                case 'r':
+                    _store = SnapshotBytes.Reload(_store);
+                    break;
+                default:
+                    lists.Add(Archive(archived));
+                    archived = _store.Current.Revision;
+                    break;
+            }
+        }
+
+        foreach ((long revision, long timeMs, int quotas) in puts)
+        {
+            foreach (ReplayTarget target in new[] { ReplayTarget.AtRevision(revision), AtTime(timeMs + 5, lists[^1]) })
+            {
+                (KvView restored, ChangeArchiveReplayer replayer) = Replay(backup, lists, target);
+                Assert.True(replayer.TablesInDoubt is not null || restored.Table<QuotasView>().All.Count == quotas, $"{order}, revision {revision}");
+            }
+        }
     }
 
     /// <summary>Replays the lists, and asserts that nothing is in doubt.</summary>
