@@ -50,8 +50,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "7aa592a496b2d5fd3878724051e59e77")]
-    [InlineData(4, "ac179564429287625a98995e355783ad")]
+    [InlineData(0, "fb9d5b850f9b42f840e6dbcd9c286e7c")]
+    [InlineData(4, "7d2ba83a82585c41514f1f010dc2e2df")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds would disagree.

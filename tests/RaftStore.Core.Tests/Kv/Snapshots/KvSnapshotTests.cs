@@ -36,7 +36,7 @@ public sealed class KvSnapshotTests
         + "0C000000" + "04000000" + "C0C62D0000000000" + "0C000000" + "05000000" + "6400000000000000" + "0C000000" + "06000000" + "1900000000000000"
         + "0C000000" + "07000000" + "0100000000000000" + "0C000000" + "08000000" + "0000000000000000";
 
-    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "10000000";
+    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "11000000";
 
     private const int KeysAt = 112 + 16 + (8 * 16) + 16 + 8;
 
@@ -68,11 +68,11 @@ public sealed class KvSnapshotTests
     {
         const string Golden =
             // magic, rules version
-            "52534B56534E4150" + "10000000" + "02000000" + GoldenRevisions
+            "52534B56534E4150" + "11000000" + "02000000" + GoldenRevisions
             // dropped revision, events owed
             + "0500000000000000" + "0000000000000000" + GoldenNumbers
             // hash over the tables, state hash
-            + "C437FC61DABB3596C20B021FEBA6DB3B" + "A5A67BB2994AF805F0464BB00B8361B8"
+            + "55685B4ED3354C357F45284191D9BE45" + "06A7428CB503B0EB41B71C5489C570B3"
             + GoldenSettings
             + GoldenRules
             + GoldenKeys;
