@@ -10,13 +10,13 @@ public sealed class PlainLineTests
     private const int MaxSlack = 10;
 
     [Fact]
-    public void TupleAssignments_InTheProduct_DoNotGrow() => AssertAtMost(250, CSharpSource.CountTupleAssignments);
+    public void TupleAssignments_InTheProduct_DoNotGrow() => AssertAtMost(227, CSharpSource.CountTupleAssignments);
 
     [Fact]
-    public void ChainsOfConditionals_InTheProduct_DoNotGrow() => AssertAtMost(130, CSharpSource.CountConditionalChains);
+    public void ChainsOfConditionals_InTheProduct_DoNotGrow() => AssertAtMost(112, CSharpSource.CountConditionalChains);
 
     [Fact]
-    public void HiddenIfs_InTheProduct_DoNotGrow() => AssertAtMost(98, CSharpSource.CountHiddenIfs);
+    public void HiddenIfs_InTheProduct_DoNotGrow() => AssertAtMost(84, CSharpSource.CountHiddenIfs);
 
     [Theory]
     [InlineData("(a, b) = (1, 2); var (c, d) = (3, 4); (int e, int f) = Pair();", 2, 0, 0)]
