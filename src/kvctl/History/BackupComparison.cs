@@ -12,27 +12,32 @@ internal sealed class BackupComparison
 
     public long Revision { get; private set; }
 
-    /// <summary>The changes that give the keys their state in the backup, in key order.</summary>
+    /// <summary>The changes that give the keys their state in the backup.</summary>
     public List<ImportChange> Changes { get; } = [];
 
     /// <summary>The keys that differ, but are left alone because they have a lease in the cluster or in the backup.</summary>
     public List<ByteSequence> Leased { get; } = [];
 
     /// <summary>Lists the prefix, and compares it with the backup. Needs no history.</summary>
-    /// <param name="backup">The prefix's keys in the backup, in order.</param>
+    /// <param name="backup">The prefix's keys in the backup.</param>
     public static async Task<BackupComparison> ReadAsync(
         RaftStoreClient client, KeyRange range, IReadOnlyList<StoreEntry> backup, CancellationToken cancellationToken)
     {
         BackupComparison comparison = new();
-        IAsyncEnumerable<StoreEntry> stored = client.ListPagesAsync(range, options: null, cancellationToken).SelectMany(page =>
+        Dictionary<ByteSequence, StoreEntry> unmatched = backup.ToDictionary(old => old.Key);
+        await foreach (ListPage page in client.ListPagesAsync(range, options: null, cancellationToken))
         {
             comparison.Revision = page.Revision;
-            return page.Entries;
-        });
-        await foreach ((StoreEntry? old, StoreEntry? current) in
-            StoreKeyComparison.PairAsync(backup.ToAsyncEnumerable(), stored, (one, other) => one.Key.CompareTo(other.Key), cancellationToken))
+            foreach (StoreEntry current in page.Entries)
+            {
+                unmatched.Remove(current.Key, out StoreEntry? old);
+                comparison.Add(current, old);
+            }
+        }
+
+        foreach (StoreEntry old in unmatched.Values)
         {
-            comparison.Add(current, old);
+            comparison.Add(current: null, old);
         }
 
         return comparison;

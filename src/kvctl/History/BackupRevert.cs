@@ -57,20 +57,17 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
                 + $"the revisions {revision} to {_previewed.Revision}. To return to the last archived one, use --to {revision}");
         }
 
-        // As in an import, the deletes come last. A revert that stops halfway has then not removed a renamed key before restoring its old name.
-        List<ImportChange> puts = _previewed.Changes.FindAll(change => change.Value is not null);
-        List<ImportChange> deletes = _previewed.Changes.FindAll(change => change.Value is null);
-        _plan = new ImportPlan([.. puts, .. deletes], puts.Count, deletes.Count, Unchanged: null) { MustBeUnchanged = true };
-        await FileImportCommand.CheckSizesAsync(session, _plan, cancellationToken);
+        _plan = ImportPlan.Of(_previewed.Changes, unchanged: null) with { MustBeUnchanged = true };
+        await ImportCommand.CheckSizesAsync(session, _plan, cancellationToken);
         Preview = new RevertResult
         {
             Applied = false,
             Revision = _previewed.Revision,
             To = revision,
-            Puts = puts.Count,
-            Deletes = deletes.Count,
+            Puts = _plan.Puts,
+            Deletes = _plan.Deletes,
             Leased = _previewed.Leased.Count,
-            LeasedKeys = [.. _previewed.Leased.Take(namesAllLeased ? int.MaxValue : Kv.History.RevertPreview.MaxLeasedKeys)],
+            LeasedKeys = [.. _previewed.Leased.Order().Take(namesAllLeased ? int.MaxValue : Kv.History.RevertPreview.MaxLeasedKeys)],
         };
         if (!IsAtomic)
         {
@@ -80,6 +77,7 @@ internal sealed class BackupRevert(Session session, KeyRange range) : IRevert
 
     /// <inheritdoc/>
     public IAsyncEnumerable<EntryDifference> ListAsync(int count, CancellationToken cancellationToken) => _previewed.Changes
+        .OrderBy(change => change.Key)
         .Select(change => new EntryDifference { Key = change.Key, Before = change.Before, After = change.Value is { } value ? new(change.Key, value) : null })
         .ToAsyncEnumerable();
 

@@ -1,10 +1,15 @@
+using RaftStore.Client;
+using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary><c>kvctl import</c>: loads a file.</summary>
+/// <summary><c>kvctl import FILE</c>: checks the file, compares it with the store, and then shows or applies the changes.</summary>
 internal static class ImportCommand
 {
+    private const int LeasedKeysShown = 10;
+
     private const string Description =
         "Imports keys and values from a file. Existing keys are replaced; others stay, unless you give --prune. A malformed file changes nothing. Up to 128 "
         + "changes and 4 MiB are applied atomically, as one revision. If a larger import stops halfway, run it again.\n\n"
@@ -26,10 +31,188 @@ internal static class ImportCommand
         command.SetAction(isWrite: true, (session, cancellationToken) =>
         {
             byte[] common = session.PrefixBytes(prefix.GetValue(session)!);
-            string path = file.GetValue(session);
-            FileImportOptions options = new(path, session.Parsed.GetValue(format)!, common, dryRun.GetValue(session), prune.GetValue(session));
-            return FileImportCommand.RunAsync(session, options, cancellationToken);
+            ImportOptions options = new(file.GetValue(session), session.Parsed.GetValue(format)!, common, dryRun.GetValue(session), prune.GetValue(session));
+            return RunAsync(session, options, cancellationToken);
         });
         return command;
+    }
+
+    private static async Task<int> RunAsync(Session session, ImportOptions options, CancellationToken cancellationToken)
+    {
+        if (options is { Prunes: true, Prefix: [] })
+        {
+            throw new UsageException("--prune needs a --prefix; without one it would delete every other key of the store");
+        }
+
+        await using Stream input = await SeekableInput.OpenAsync(options.Path, session.Io.Input, () => TemporaryFile.Create(), cancellationToken);
+        var file = ImportFile.Read(session, input, options, cancellationToken);
+        if (options.Prunes && file.Count == 0)
+        {
+            // This is what a pipe delivers if the program before it has failed.
+            throw new UsageException($"{options.What} has no keys, so --prune would delete the whole prefix. If you want that, use kvctl del --prefix");
+        }
+
+        // A plain import of ndjson skips the comparison. So it needs neither memory for the whole file nor permission to read.
+        ImportPlan plan = options is { Format: FileFormat.Ndjson, IsDryRun: false, Prunes: false } || file.Count == 0
+            ? new(file.Puts, file.Count, Deletes: 0, Unchanged: null) : await CompareAsync(session, file, options, cancellationToken);
+        if (options.IsDryRun || !plan.IsAtomic)
+        {
+            await CheckSizesAsync(session, plan, cancellationToken);
+        }
+
+        if (options.Format == FileFormat.Ndjson && file.Count > 0)
+        {
+            await BumpIfMigratingAsync(session, file, options.IsDryRun, cancellationToken);
+        }
+
+        if (options.IsDryRun)
+        {
+            Preview(session, plan);
+            return ExitCode.Ok;
+        }
+
+        if (!plan.IsAtomic)
+        {
+            session.Note($"this import is not atomic, so readers will see it in parts: {ImportPlan.Limits}");
+        }
+
+        (bool isComplete, long? revision) = await BatchWriter.WriteAsync(session, plan, file.Prefix, cancellationToken);
+        if (!isComplete)
+        {
+            return ExitCode.ConditionFailed;
+        }
+
+        session.Print(new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision), MigrationJson.Default.ImportOutput,
+            $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n");
+        return ExitCode.Ok;
+    }
+
+    /// <summary>Finds the changes that make the store match the file. If the file has a key twice, its last value counts.</summary>
+    private static async Task<ImportPlan> CompareAsync(Session session, ImportFile file, ImportOptions options, CancellationToken cancellationToken)
+    {
+        Dictionary<ByteSequence, ImportChange> changes = file.Puts.Reverse().DistinctBy(put => put.Key).ToDictionary(put => put.Key);
+        KeyRange range = options.Prunes ? KeyRange.Prefix(file.Prefix) : file.FindBounds();
+        long unchanged = 0;
+        long leased = 0;
+        long detached = 0;
+        await foreach (StoreEntry stored in session.Client.ListPagesAsync(range, options: null, cancellationToken).SelectMany(page => page.Entries))
+        {
+            StoreEntry? before = options.IsDryRun ? stored : null;
+            if (changes.TryGetValue(stored.Key, out ImportChange? put) && stored.Value.Span.SequenceEqual(put.Value))
+            {
+                changes.Remove(put.Key);
+                unchanged++;
+            }
+            else if (put is not null)
+            {
+                changes[put.Key] = put with { Before = before };
+                if (stored.Lease != 0 && ++detached <= LeasedKeysShown)
+                {
+                    session.Note($"warning: '{TerminalEscaper.Line(stored.Key.Span)}' has a lease; the import makes it permanent");
+                }
+            }
+            else if (options.Prunes && stored.Lease == 0)
+            {
+                changes[stored.Key] = new(stored.Key, Value: null) { Before = before };
+            }
+            else if (options.Prunes && ++leased <= LeasedKeysShown)
+            {
+                session.Note($"'{TerminalEscaper.Line(stored.Key.Span)}' has a lease, so it is not pruned");
+            }
+        }
+
+        if (Math.Max(leased, detached) > LeasedKeysShown)
+        {
+            session.Note($"keys with a lease, in all: {leased} not pruned, {detached} made permanent");
+        }
+
+        return ImportPlan.Of(changes.Values, unchanged);
+    }
+
+    /// <summary>Finds a key or a value that the cluster would refuse, so that the import does not stop halfway.</summary>
+    public static async Task CheckSizesAsync(Session session, ImportPlan plan, CancellationToken cancellationToken)
+    {
+        ClusterSettings settings;
+        try
+        {
+            settings = await session.Client.Maintenance.SettingsAsync(cancellationToken: cancellationToken);
+        }
+        catch (RaftStoreException refused) when (refused.Status == 403)
+        {
+            // An account may import without permission to read the settings.
+            return;
+        }
+
+        long Limit(string name) => long.TryParse(settings[name], out long bytes) ? bytes : long.MaxValue;
+        long maxKeyBytes = Limit("keyBytesMax");
+        long maxValueBytes = Limit("valueBytesMax");
+        if (plan.Changes.FirstOrDefault(change => change.Value is { } value && (change.Key.Length > maxKeyBytes || value.Length > maxValueBytes)) is { } large)
+        {
+            string limit = large.Key.Length > maxKeyBytes ? $"keyBytesMax, {maxKeyBytes}" : $"valueBytesMax, {maxValueBytes}";
+            throw new UsageException($"'{TerminalEscaper.Line(large.Key.Span)}' exceeds the setting {limit} bytes. Leave it out, or see kvctl settings set");
+        }
+    }
+
+    private static void Preview(Session session, ImportPlan plan)
+    {
+        IEnumerable<ImportChange> changes = plan.Changes.OrderBy(change => change.Key);
+        if (session.IsJson)
+        {
+            ImportOutput output = new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, Revision: null)
+            {
+                Changes = changes.Select(change => new ImportChangeOutput(
+                    change.Before is { } before ? PairOutput.Of(before) : null, change.Value is { } value ? PairOutput.Of(new(change.Key, value)) : null)),
+            };
+            session.Print(Json.Line(output, MigrationJson.Default.ImportOutput));
+            return;
+        }
+
+        foreach (ImportChange change in changes)
+        {
+            DiffPrinter.Print(session.Io, change.Key.Span, change.Before?.Value.ToArray(), change.Value);
+        }
+
+        session.Note($"dry run: would import {Summarize(plan, "delete")}{(plan.IsAtomic ? "" : $". It would not be atomic: {ImportPlan.Limits}")}");
+    }
+
+    private static string Summarize(ImportPlan plan, string verb) =>
+        TextFormat.Count(plan.Puts, "key") + (plan.Deletes > 0 ? $", {verb} {plan.Deletes}" : "") + (plan.Unchanged > 0 ? $", {plan.Unchanged} unchanged" : "");
+
+    /// <summary>Raises the store's revision if the import is a migration, because clients may still hold revision numbers from the old store. That compacts
+    /// all history. So the import is no migration if the store has keys, or if it had keys where the file's go: somebody may need to revert their deletion.
+    /// A trial write elsewhere does not count.</summary>
+    private static async Task BumpIfMigratingAsync(Session session, ImportFile file, bool isDryRun, CancellationToken cancellationToken)
+    {
+        RaftStoreClient client = session.Client;
+        string reason;
+        try
+        {
+            ListOptions one = new() { PageSize = 1, KeysOnly = true };
+            if ((await client.ListPageAsync(KeyRange.All, one, cancellationToken: cancellationToken)).Entries.Count > 0)
+            {
+                reason = "the store has keys already";
+            }
+            else if (await client.History
+                .LogAsync(file.Prefix is [] ? file.FindBounds() : KeyRange.Prefix(file.Prefix), new LogOptions { PageSize = 1 }, cancellationToken)
+                .AnyAsync(cancellationToken))
+            {
+                reason = "that would compact the history of deleted keys, which kvctl log shows and kvctl revert can restore";
+            }
+            else
+            {
+                session.Note(isDryRun ? "the store has no keys, so the import would first raise its revision, and compact all earlier ones"
+                    : $"revisions continue from {await client.Maintenance.BumpRevisionAsync(0, cancellationToken)}, and all earlier ones are compacted");
+                return;
+            }
+        }
+        catch (RaftStoreException refused) when (refused.Status == 403)
+        {
+            reason = "this account may not raise it";
+        }
+
+        if (!isDryRun)
+        {
+            session.Note($"the revision is not raised ({reason}). Restart any clients that move here from another store");
+        }
     }
 }

@@ -24,7 +24,7 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
 
     /// <param name="input">A seekable stream, which must stay open while <see cref="Puts"/> is used.</param>
     /// <exception cref="UsageException">The file is malformed, or does not go with the prefix.</exception>
-    public static ImportFile Read(Session session, Stream input, FileImportOptions options, CancellationToken cancellationToken)
+    public static ImportFile Read(Session session, Stream input, ImportOptions options, CancellationToken cancellationToken)
     {
         IEnumerable<ImportChange> puts = Parse(session, input, options, cancellationToken);
         byte[] folder = FileFormat.AsFolder(session, options.Prefix);
@@ -60,7 +60,7 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
             : new(puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] }), count, folder);
     }
 
-    private static IEnumerable<ImportChange> Parse(Session session, Stream input, FileImportOptions options, CancellationToken cancellationToken)
+    private static IEnumerable<ImportChange> Parse(Session session, Stream input, ImportOptions options, CancellationToken cancellationToken)
     {
         if (options.Format == FileFormat.Ndjson)
         {
@@ -72,11 +72,11 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
     }
 }
 
-/// <summary>The options of an import from a file.</summary>
+/// <summary>The options of an import.</summary>
 /// <param name="Path">The file, or <c>-</c> for standard input.</param>
 /// <param name="Format">One of the constants of <see cref="FileFormat"/>.</param>
 /// <param name="Prefix">The value of <c>--prefix</c>; empty for none.</param>
-internal sealed record FileImportOptions(string Path, string Format, byte[] Prefix, bool IsDryRun, bool Prunes)
+internal sealed record ImportOptions(string Path, string Format, byte[] Prefix, bool IsDryRun, bool Prunes)
 {
     /// <summary>The file's name in error messages.</summary>
     public string What => Path == "-" ? "standard input" : $"'{Path}'";

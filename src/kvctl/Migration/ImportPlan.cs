@@ -26,6 +26,14 @@ internal sealed record ImportPlan(IEnumerable<ImportChange> Changes, long Puts, 
     /// <summary>The changes of each request, in order.</summary>
     public IEnumerable<List<ImportChange>> Batches => Split(Changes, IsAtomic ? MaxTransactionBytes : MaxBatchBytes);
 
+    /// <summary>Puts the deletes last, so that a run that stops halfway has not removed a renamed key before writing its other name.</summary>
+    public static ImportPlan Of(IEnumerable<ImportChange> changes, long? unchanged)
+    {
+        List<ImportChange> ordered = [.. changes.OrderBy(change => change.Value is null).ThenBy(change => change.Key)];
+        int deletes = ordered.Count(change => change.Value is null);
+        return new(ordered, ordered.Count - deletes, deletes, unchanged);
+    }
+
     private static IEnumerable<List<ImportChange>> Split(IEnumerable<ImportChange> changes, long maxBytes)
     {
         (List<ImportChange> batch, HashSet<ByteSequence> keys, long bytes) = ([], [], 0);
