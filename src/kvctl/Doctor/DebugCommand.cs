@@ -1,6 +1,8 @@
 using System.Formats.Tar;
 using System.IO.Compression;
-using System.Text.Json.Serialization.Metadata;
+using System.Net;
+using System.Net.Sockets;
+using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -13,6 +15,9 @@ namespace RaftStore.Kvctl.Doctor;
 internal static class DebugCommand
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    /// <summary>The size limit of a response. The largest response, the metrics, is far below 1 MiB.</summary>
+    private const int MaxResponseBytes = 16 << 20;
 
     public static Command Create()
     {
@@ -42,21 +47,22 @@ internal static class DebugCommand
 
         view = new ClusterView(view.ClusterId, view.Cluster, [.. view.Rows.Select(Redact)], view.ForeignNodes);
         DoctorReport diagnosis = new(view);
-        using NodeDiagnosticsClient reader = new(session);
-        DebugBundleFile[][] ofNodes = await Task.WhenAll(
-            view.Rows.Where(row => row.Status is not null).Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));
-        DebugBundleFile[] parts =
+        using HttpClient http = new(DirectHandler.Create(session.Tls)) { Timeout = session.Timeout, MaxResponseContentBufferSize = MaxResponseBytes };
+        http.DefaultRequestHeaders.Authorization = session.Authorization;
+        BundleFile[][] ofNodes = await Task.WhenAll(
+            view.Rows.Where(row => row.Status is not null).Select((node, index) => ReadNodeAsync(http, node, index + 1, cancellationToken)));
+        BundleFile[] parts =
         [
-            DebugBundleFile.Text("doctor.txt", diagnosis.ToText(int.MaxValue)),
-            DebugBundleFile.Text("doctor.json", diagnosis.ToJson()),
-            DebugBundleFile.Of("cluster.json", new(view.Cluster, Status: 0), ApiJson.Default.ClusterStatus),
+            new("doctor.txt", diagnosis.ToText(int.MaxValue)),
+            new("doctor.json", diagnosis.ToJson()),
+            new("cluster.json", view.Cluster is null ? null : Json.Line(view.Cluster, ApiJson.Default.ClusterStatus)),
             .. ofNodes.SelectMany(node => node),
         ];
         string[] missing = [.. view.Rows.Where(row => row.Status is null).Select(row => $"{row.Name ?? row.Address}: no response"),
-            .. parts.Where(part => part.Reply.Body is null).Select(part => $"{part.Name}: {part.Reply.Failure}")];
+            .. parts.Where(part => part.Text is null).Select(part => $"{part.Name}: {part.Failure}")];
         string? version = typeof(DebugCommand).Assembly.GetName().Version?.ToString(fieldCount: 3);
         string manifest = Json.Line(new(DateTime.UtcNow, version, missing), DoctorJson.Default.ManifestOutput);
-        byte[] archive = Pack(parts.Prepend(DebugBundleFile.Text("manifest.json", manifest)));
+        byte[] archive = Pack(parts.Prepend(new("manifest.json", manifest)));
         if (pipe is null)
         {
             Save(path, archive);
@@ -82,48 +88,64 @@ internal static class DebugCommand
     }
 
     /// <summary>Removes the backups' location and last error, for the same reason.</summary>
-    private static NodeHttpResponse<BackupStatus> Redact(NodeHttpResponse<BackupStatus> reply)
+    private static string RedactBackups(string json)
     {
-        return reply.Body is { } backups ? reply with { Body = backups with { Target = Hide(backups.Target), LastError = Hide(backups.LastError) } } : reply;
+        BackupStatus backups = JsonSerializer.Deserialize(json, ApiJson.Default.BackupStatus) ?? throw new JsonException();
+        return Json.Line(backups with { Target = Hide(backups.Target), LastError = Hide(backups.LastError) }, ApiJson.Default.BackupStatus);
 
         static string? Hide(string? text) => string.IsNullOrEmpty(text) ? text : "(redacted)";
     }
 
+    private static string WithoutUnknownFields(string events) =>
+        Json.Line(JsonSerializer.Deserialize(events, ApiJson.Default.ClusterEventList) ?? throw new JsonException(), ApiJson.Default.ClusterEventList);
+
     /// <summary>Removes the quota metrics, because their labels contain key prefixes.</summary>
-    private static NodeHttpResponse<byte[]> WithoutPrefixes(NodeHttpResponse<byte[]> metrics) => metrics.Body is null ? metrics : metrics with
-    {
-        Body = Encoding.UTF8.GetBytes(string.Join('\n',
-            Encoding.UTF8.GetString(metrics.Body).Split('\n').Where(line => !line.StartsWith("raftstore_prefix_quota_")))),
-    };
+    private static string WithoutPrefixes(string metrics) => string.Join('\n', metrics.Split('\n').Where(line => !line.StartsWith("raftstore_prefix_quota_")));
 
     /// <param name="number">A number that makes the node's folder name unique. During a replacement, two members have the same name.</param>
-    private static async Task<DebugBundleFile[]> ReadNodeAsync(
-        NodeDiagnosticsClient reader, MemberRow node, int number, CancellationToken cancellationToken)
+    private static async Task<BundleFile[]> ReadNodeAsync(HttpClient http, MemberRow node, int number, CancellationToken cancellationToken)
     {
         string folder = $"members/{number}-{string.Concat((node.Name ?? "").Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";
-        Uri endpoint = node.Endpoint!;
-        NodeHttpResponse<BackupStatus> backups = await reader.GetAsync(endpoint, "/v1/backups", ApiJson.Default.BackupStatus, cancellationToken);
         return
         [
-            DebugBundleFile.Of($"{folder}/status.json", new(node.Status, Status: 200), ApiJson.Default.NodeStatus),
-            DebugBundleFile.Of($"{folder}/backups.json", Redact(backups), ApiJson.Default.BackupStatus),
-            DebugBundleFile.Of($"{folder}/events.json", await reader.GetAsync(endpoint, "/v1/events", ApiJson.Default.ClusterEventList, cancellationToken),
-                ApiJson.Default.ClusterEventList),
-            new($"{folder}/settings.json", await reader.GetAsync(endpoint, "/v1/cluster/settings?consistency=stale", cancellationToken)),
-            new($"{folder}/metrics.txt", WithoutPrefixes(await reader.GetAsync(endpoint, "/metrics", cancellationToken))),
+            new($"{folder}/status.json", Json.Line(node.Status!, ApiJson.Default.NodeStatus)),
+            await GetAsync($"{folder}/backups.json", "/v1/backups", RedactBackups),
+            await GetAsync($"{folder}/events.json", "/v1/events", WithoutUnknownFields),
+            await GetAsync($"{folder}/settings.json", "/v1/cluster/settings?consistency=stale", settings => settings),
+            await GetAsync($"{folder}/metrics.txt", "/metrics", WithoutPrefixes),
         ];
+
+        async Task<BundleFile> GetAsync(string name, string target, Func<string, string> filter)
+        {
+            try
+            {
+                using HttpResponseMessage response = await http.GetAsync(new Uri(node.Endpoint!, target), cancellationToken);
+                if (response.IsSuccessStatusCode)
+                {
+                    return new(name, filter(Encoding.UTF8.GetString(await response.Content.ReadAsByteArrayAsync(cancellationToken))));
+                }
+
+                bool isDenied = response.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden;
+                return new(name, Text: null, isDenied ? "permission denied" : $"HTTP status {(int)response.StatusCode}");
+            }
+            catch (Exception e) when (e is HttpRequestException or SocketException or JsonException
+                || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+            {
+                return new(name, Text: null);
+            }
+        }
     }
 
-    private static byte[] Pack(IEnumerable<DebugBundleFile> parts)
+    private static byte[] Pack(IEnumerable<BundleFile> parts)
     {
         MemoryStream packed = new();
         using (TarWriter archive = new(new GZipStream(packed, CompressionLevel.Optimal)))
         {
-            foreach (DebugBundleFile part in parts.Where(part => part.Reply.Body is not null))
+            foreach (BundleFile part in parts.Where(part => part.Text is not null))
             {
                 archive.WriteEntry(new PaxTarEntry(TarEntryType.RegularFile, $"raftstore-debug/{part.Name}")
                 {
-                    DataStream = new MemoryStream(part.Reply.Body!),
+                    DataStream = new MemoryStream(Encoding.UTF8.GetBytes(part.Text!)),
                     Mode = OwnerOnly,
                 });
             }
@@ -153,12 +175,7 @@ internal static class DebugCommand
         }
     }
 
-    /// <summary>A file of the bundle, or the reason why it is missing.</summary>
-    private sealed record DebugBundleFile(string Name, NodeHttpResponse<byte[]> Reply)
-    {
-        public static DebugBundleFile Text(string name, string text) => new(name, new(Encoding.UTF8.GetBytes(text), Status: 200));
-
-        public static DebugBundleFile Of<T>(string name, NodeHttpResponse<T> reply, JsonTypeInfo<T> type)
-            where T : class => reply.Body is { } body ? Text(name, Json.Line(body, type)) : new(name, new(Body: null, reply.Status));
-    }
+    /// <param name="Text">Null if the file is missing.</param>
+    /// <param name="Failure">Why the file is missing. It never quotes the node's response.</param>
+    private sealed record BundleFile(string Name, string? Text, string Failure = "no valid response");
 }
