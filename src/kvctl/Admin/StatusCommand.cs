@@ -133,8 +133,7 @@ internal static class StatusCommand
 
     private static string[] Cells(MemberRow row, ClusterView view)
     {
-        // A node that is still starting reports only its name.
-        NodeStatus? status = row.Status is { Role: not null } running ? running : null;
+        NodeStatus? status = row.RunningStatus;
 
         // During a replacement, the old and the new member have the same name until the new member becomes a voter.
         bool sharesName = row.Member is not null && view.Rows.Count(other => other.Name == row.Name) > 1;
@@ -144,14 +143,14 @@ internal static class StatusCommand
             row.Address ?? "",
             row.Role ?? "",
             .. PlacementFormatter.Cells(view.Cluster, row.Member),
-            Text(status?.Term),
+            $"{status?.Term}",
             status is null ? "" : status.Leader ?? "none",
-            Text(status?.CommitIndex),
-            Text(status?.AppliedIndex),
-            Text(row.LagBehind(view.CommitIndex)),
-            Text(status is null or { Keys: null, Quota: null } ? null : status.Revision),
-            Text(status?.Keys),
-            status?.StateHash is { Index: > 0, Hash: { Length: > 0 } hash } at ? $"{hash[..Math.Min(8, hash.Length)]} @{Text(at.Index)}" : "",
+            $"{status?.CommitIndex}",
+            $"{status?.AppliedIndex}",
+            $"{row.LagBehind(view.CommitIndex)}",
+            status is null or { Keys: null, Quota: null } ? "" : $"{status.Revision}",
+            $"{status?.Keys}",
+            status?.StateHash is { Index: > 0, Hash: { Length: > 0 } hash } at ? $"{hash[..Math.Min(8, hash.Length)]} @{at.Index}" : "",
             row.Version ?? "",
             row.Health,
         ];
@@ -178,6 +177,4 @@ internal static class StatusCommand
         Memory: row.Status?.Memory is { } memory ? memory with { Parts = memory.Parts ?? new Dictionary<string, long>() } : null,
         row.Version, row.Status?.RulesVersion, row.MaxRulesVersion,
         StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null, row.Status?.DataKeys);
-
-    private static string Text(long? number) => number?.ToString() ?? "";
 }

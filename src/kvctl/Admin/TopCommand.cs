@@ -77,7 +77,7 @@ internal static class TopCommand
             TablePrinter.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view, before, now)), OptionalColumns);
             foreach (MemberRow row in view.Rows.Where(row => row.Status?.Queued is { Count: > 0 }))
             {
-                IEnumerable<string> clients = row.Status!.Queued!.Select(one => $"{Text(one.Waiting)} {one.Level} of {one.Client}");
+                IEnumerable<string> clients = row.Status!.Queued!.Select(one => $"{one.Waiting} {one.Level} of {one.Client}");
                 session.Print(TerminalEscaper.Line($"queued on {row.Name ?? row.Address}: {string.Join(", ", clients)}") + "\n");
             }
 
@@ -100,26 +100,24 @@ internal static class TopCommand
 
     private static string[] Cells(MemberRow row, ClusterView view, Dictionary<string, (long Revision, long At)> before, long now)
     {
-        NodeStatus? status = row.Status is { Role: not null } running ? running : null;
+        NodeStatus? status = row.RunningStatus;
         string writes = status?.Keys is not null && before.TryGetValue(row.Address ?? "", out (long Revision, long At) last)
-            ? Text((long)Math.Round(Math.Max(0, status.Revision - last.Revision) / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds))
+            ? Math.Round(Math.Max(0, status.Revision - last.Revision) / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds).ToString()
             : "";
         return
         [
             row.Name ?? row.Address ?? "?",
             row.Role ?? "",
             writes,
-            Text(row.LagBehind(view.CommitIndex)),
+            $"{row.LagBehind(view.CommitIndex)}",
             Milliseconds(status?.SyncLatency?.P50Us),
             Milliseconds(status?.SyncLatency?.P99Us),
             Size(status?.Memory?.UsedBytes),
-            Text(status?.Keys),
+            $"{status?.Keys}",
             Size(status?.Bytes),
             row.Health,
         ];
     }
-
-    private static string Text(long? number) => number?.ToString() ?? "";
 
     private static string Milliseconds(long? microseconds) =>
         microseconds is { } some ? $"{some / 1000.0:0.0} ms" : "";

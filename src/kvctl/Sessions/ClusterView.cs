@@ -260,6 +260,9 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
     /// <summary>How far the member's clock is ahead of this machine's, at least; negative if it is behind.</summary>
     public TimeSpan ClockAhead { get; init; }
 
+    /// <summary>Null also for a node that is still starting, which reports only its name.</summary>
+    public NodeStatus? RunningStatus => Status?.Role is null ? null : Status;
+
     /// <summary>The member's program version. For a member that is down, this property returns the version that its peers last saw.</summary>
     public string? Version => Status?.Version ?? Member?.Version;
 
@@ -292,6 +295,6 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
 
     /// <summary>How many committed entries the member still lacks; null if the member does not respond.</summary>
     /// <remarks>A new leader reports a match index of 0 until it reaches the member, so the member's own applied index is used instead.</remarks>
-    public long? LagBehind(long commitIndex) => Status is not { Role: not null } status ? null
+    public long? LagBehind(long commitIndex) => RunningStatus is not { } status ? null
         : Member is { MatchIndex: not 0, Lag: { } lag } ? lag : Math.Max(0, commitIndex - status.AppliedIndex);
 }

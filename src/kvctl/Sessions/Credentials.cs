@@ -21,7 +21,7 @@ internal sealed class Credentials
     /// <summary>The file in <c>--token-file</c>; null without that option, or with <c>--user</c>.</summary>
     /// <exception cref="UsageException">The file is empty, or cannot be read.</exception>
     public TokenFile? OpenTokenFile(ParseResult parsed, CommandIo io) =>
-        parsed.GetValue(_user) is null && parsed.GetValue(_tokenFile) is { } path ? new TokenFile(io, _tokenFile.Name, path) : null;
+        parsed.GetValue(_user) is null && parsed.GetValue(_tokenFile) is { } path ? new TokenFile(io, path) : null;
 
     /// <summary>The <c>Authorization</c> header, unless there is a token file; null to send none.</summary>
     /// <param name="hasCertificate">Whether there is a client certificate. A certificate takes precedence over a saved login.</param>

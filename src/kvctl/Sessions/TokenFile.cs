@@ -7,16 +7,13 @@ namespace RaftStore.Kvctl.Sessions;
 internal sealed class TokenFile
 {
     private readonly CommandIo _io;
-    private readonly string _option;
     private volatile string _token;
 
-    /// <param name="option">The option that names the file, for error messages.</param>
     /// <param name="path">The file, or <c>-</c> for standard input.</param>
     /// <exception cref="UsageException">The file is empty, or cannot be read.</exception>
-    public TokenFile(CommandIo io, string option, string path)
+    public TokenFile(CommandIo io, string path)
     {
         _io = io;
-        _option = option;
         _token = Load(path);
         bool isStream = StandardStreams.IsInput(path) || FileSystems.IsSpecialFile(path) || Inode.At(path) is { IsPipe: true };
         RenewablePath = isStream ? null : path;
@@ -48,11 +45,11 @@ internal sealed class TokenFile
         try
         {
             using StreamReader reader = StandardStreams.IsInput(path) ? new StreamReader(_io.Input, leaveOpen: true) : File.OpenText(path);
-            return reader.ReadToEnd().Trim() is { Length: > 0 } token ? token : throw new UsageException($"{_option}: {path} is empty");
+            return reader.ReadToEnd().Trim() is { Length: > 0 } token ? token : throw new UsageException($"--token-file: {path} is empty");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"{_option}: {FileErrors.Of(path, e)}");
+            throw new UsageException($"--token-file: {FileErrors.Of(path, e)}");
         }
     }
 }

@@ -65,8 +65,17 @@ internal static class SnapshotSaveCommand
             SnapshotResult received = await session.Client.Maintenance.SnapshotAsync(
                 target, session.Consistency, new DownloadProgress(session, written), cancellationToken);
             await target.FlushAsync(cancellationToken);
-            BackupFile backup = Publish(files, written, temporary, path, received);
-            Print(session, file, backup);
+            BackupFile backup = BackupFile.Check(files, temporary);
+            if (backup.Facts.Revision != received.Revision)
+            {
+                throw new DataDirectoryException(temporary, -1, $"it holds revision {backup.Facts.Revision}, but the node announced {received.Revision}");
+            }
+
+            written.DataSync();
+            files.Rename(temporary, path);
+            files.SyncDirectory(Path.GetDirectoryName(path)!);
+            string size = $"{TextFormat.Count(backup.Facts.Keys, "key")}, {backup.Metadata.LengthBytes} bytes";
+            session.Print(session.IsJson ? SnapshotFiles.ToJson(file, backup) : $"saved revision {received.Revision} to {file}: {size}, verified\n");
         }
         finally
         {
@@ -109,27 +118,6 @@ internal static class SnapshotSaveCommand
             throw new UsageException($"'{file}' cannot be written: {FileErrors.Of(file, failure)}");
         }
     }
-
-    private static BackupFile Publish(IFileSystem files, IFile written, string temporary, string path, SnapshotResult received)
-    {
-        BackupFile backup = BackupFile.Check(files, temporary);
-        if (backup.Facts.Revision != received.Revision)
-        {
-            throw new DataDirectoryException(temporary, -1,
-                $"it holds revision {backup.Facts.Revision}, but the node announced {received.Revision}");
-        }
-
-        written.DataSync();
-        files.Rename(temporary, path);
-        files.SyncDirectory(Path.GetDirectoryName(path)!);
-        return backup;
-    }
-
-    private static void Print(Session session, string file, BackupFile backup) => session.Print(session.IsJson
-        ? SnapshotFiles.ToJson(file, backup)
-        :
-            $"saved revision {backup.Facts.Revision} to {file}: {TextFormat.Count(backup.Facts.Keys, "key")}, "
-            + $"{backup.Metadata.LengthBytes} bytes, verified\n");
 
     /// <summary>Prints progress, and syncs the file as it grows. Syncing the whole file at the end would stall any node that uses the same disk.</summary>
     private sealed class DownloadProgress(Session session, IFile? written) : IProgress<long>
