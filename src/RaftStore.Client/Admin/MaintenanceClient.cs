@@ -20,10 +20,9 @@ public sealed class MaintenanceClient
         _runner.RunAsync(ApiRequest.Get("/v1/cluster") with { OnlyEndpoint = endpoint }, ApiJson.Default.ClusterStatus, cancellationToken);
 
     /// <summary>Lists the held locks whose names begin with a prefix, and that the caller may read.</summary>
-    internal Task<LockList> LocksAsync(ByteSequence prefix, int limit, ReadConsistency consistency, CancellationToken cancellationToken)
+    internal Task<LockList> LocksAsync(ByteSequence prefix, ReadConsistency consistency, CancellationToken cancellationToken)
     {
-        RequestTarget target = new RequestTarget("/v1/locks").AddBytes("prefix", prefix.Span).Add("limit", limit);
-        target.Add(new ReadOptions { Consistency = consistency });
+        RequestTarget target = new RequestTarget("/v1/locks").AddBytes("prefix", prefix.Span).Add("limit", ListOptions.MaxPageSize).Add(consistency);
         return _runner.RunAsync(ApiRequest.Read(target.ToString(), "locks", consistency), ApiJson.Default.LockList, cancellationToken);
     }
 

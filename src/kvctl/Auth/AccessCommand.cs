@@ -40,18 +40,10 @@ internal static class AccessCommand
             ApplyAccessRequest request = new(access, prune.GetValue(session), dryRun.GetValue(session));
             ApplyAccessResponse result = await session.Client.Auth.ApplyAsync(request, cancellationToken);
             session.Print(result, ApiJson.Default.ApplyAccessResponse, Describe(result, request.DryRun));
-            PrintWarnings(session, result);
+            session.Warn(result.Warnings);
             return ExitCode.Ok;
         });
         return command;
-    }
-
-    public static void PrintWarnings(Session session, ApplyAccessResponse result)
-    {
-        foreach (string warning in result.Warnings)
-        {
-            session.Note($"warning: {warning}");
-        }
     }
 
     private static string Describe(ApplyAccessResponse result, bool isDryRun)

@@ -19,9 +19,6 @@ internal static class IssuerCommand
 
     private static TextArgument Name() => new("NAME", "The issuer's name in this cluster.");
 
-    private static Option<string[]> Repeatable(string name, string value, string description) =>
-        new(name) { Description = $"{description} May be given several times.", HelpName = value };
-
     private static Command CreateList()
     {
         var command = new Command("list", "Lists the issuers, with their keys and their numbered rules.");
@@ -47,12 +44,12 @@ internal static class IssuerCommand
     {
         TextArgument name = Name();
         var url = new TextOption("--issuer", "URL", "The claim iss of its tokens. By default, the keys are discovered there.") { Required = true };
-        Option<string[]> audiences = Repeatable("--audience", "AUD", "What a token's claim aud must contain.");
+        Option<string[]> audiences = SharedOptions.Repeatable("--audience", "AUD", "What a token's claim aud must contain.");
         var keysUrl = new TextOption("--jwks-url", "URL", "Where the nodes fetch the keys, if not where the issuer's discovery document says.");
         var keysFile = new TextOption("--jwks-file", "FILE", "A fixed key set, for an issuer that the nodes cannot reach.");
         var ca = new TextOption("--ca", "FILE", "The CAs of the issuer's servers, in PEM. Default: those that the nodes' systems trust.");
         var clientId = new TextOption("--client-id", "ID", "Lets people sign on to the dashboard, which is this public client of the issuer.");
-        Option<string[]> scopes = Repeatable("--scope", "SCOPE", "A scope that the dashboard asks for, besides openid and profile.");
+        Option<string[]> scopes = SharedOptions.Repeatable("--scope", "SCOPE", "A scope that the dashboard asks for, besides openid and profile.");
         var command = new Command("add", "Adds an issuer, or replaces its settings. Its rules stay. Its tokens work once kvctl issuer map has added a rule.")
         {
             name, url, audiences, keysUrl, keysFile, ca, clientId, scopes,
@@ -72,13 +69,14 @@ internal static class IssuerCommand
     private static Command CreateMap()
     {
         TextArgument name = Name();
-        Option<string[]> claims = Repeatable("--claim", "POINTER=VALUE", "A claim that must match, such as /sub=ci. A * after the value matches any rest.");
+        Option<string[]> claims = SharedOptions.Repeatable("--claim", "POINTER=VALUE",
+            "A claim that must match, such as /sub=ci. A * after the value matches any rest.");
         claims.Required = true;
         claims.AllowMultipleArgumentsPerToken = true;
 
         // This option hides the global one, so the caller of this command needs a login, a token or a certificate.
         var user = new TextOption("--user", "USER", "The user as which matching tokens act. The first matching rule counts.");
-        Option<string[]> roles = Repeatable("--role", "ROLE", "Instead of --user: a role for the people who sign on with these claims.");
+        Option<string[]> roles = SharedOptions.Repeatable("--role", "ROLE", "Instead of --user: a role for the people who sign on with these claims.");
         var command = new Command("map", "Adds a rule that maps claims to a user, or to people's roles.") { name, claims, user, roles };
         command.SetAction(isWrite: true, (session, cancellationToken) =>
         {
@@ -130,7 +128,7 @@ internal static class IssuerCommand
             try
             {
                 ApplyAccessRequest request = new(new AccessFile(Issuers: [changed]), Revision: list.Revision);
-                AccessCommand.PrintWarnings(session, await session.Client.Auth.ApplyAsync(request, cancellationToken));
+                session.Warn((await session.Client.Auth.ApplyAsync(request, cancellationToken)).Warnings);
                 session.Print(new(name), ApiJson.Default.NameResponse, $"{name} saved\n");
                 return ExitCode.Ok;
             }

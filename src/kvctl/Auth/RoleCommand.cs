@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Auth;
 /// <summary><c>kvctl role</c>: lists, sets and deletes roles.</summary>
 internal static class RoleCommand
 {
-    private const string KeysHelp = "A key, or a prefix with * after it: 'app/*'. May be given several times.";
+    private const string KeysHelp = "A key, or a prefix with * after it: 'app/*'.";
 
     public static Command Create() => new("role", "Manages roles, which grant permissions to users and tokens.")
     {
@@ -27,11 +27,11 @@ internal static class RoleCommand
     private static Command CreateSet()
     {
         var name = new TextArgument("NAME", "The role's name.");
-        Option<string[]> read = RepeatableOption("--read", $"Allows reading. {KeysHelp}", "KEYS");
-        Option<string[]> write = RepeatableOption("--write", $"Allows writing. {KeysHelp}", "KEYS");
-        Option<string[]> both = RepeatableOption("--readwrite", $"Allows reading and writing. {KeysHelp}", "KEYS");
-        Option<string[]> admin = RepeatableOption(
-            "--admin", "Allows administration: members, settings, auth, snapshot, metrics or faults. May be given several times.", "PERMISSION");
+        Option<string[]> read = SharedOptions.Repeatable("--read", "KEYS", $"Allows reading. {KeysHelp}");
+        Option<string[]> write = SharedOptions.Repeatable("--write", "KEYS", $"Allows writing. {KeysHelp}");
+        Option<string[]> both = SharedOptions.Repeatable("--readwrite", "KEYS", $"Allows reading and writing. {KeysHelp}");
+        Option<string[]> admin = SharedOptions.Repeatable(
+            "--admin", "PERMISSION", "Allows administration: members, settings, auth, snapshot, metrics or faults.");
         var command = new Command("set", "Creates a role, or replaces all its permissions.") { name, read, write, both, admin };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
@@ -46,9 +46,6 @@ internal static class RoleCommand
         });
         return command;
     }
-
-    private static Option<string[]> RepeatableOption(string name, string description, string value) =>
-        new(name) { Description = description, HelpName = value };
 
     private static IEnumerable<RolePermission> Permissions(Session session, Option<string[]> option, string access) =>
         (session.Parsed.GetValue(option) ?? []).Select(keys => keys.IndexOf('*') switch

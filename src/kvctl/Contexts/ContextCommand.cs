@@ -55,9 +55,7 @@ internal static class ContextCommand
             ContextFile file = ContextFile.Read(session.Io);
             if (session.IsJson)
             {
-                var contexts = file.Names.ToDictionary(
-                    name => name, name => new ContextOutput(file.Get(name).Endpoints, file.Get(name).ClusterId, file.Get(name).CaFile));
-                session.Print(Json.Line(new(file.Current, contexts), ContextJson.Default.ContextListOutput));
+                session.Print(Json.Line(new(file.Current, file.Names.ToDictionary(name => name, file.Get)), ContextJson.Default.ContextListOutput));
             }
             else if (file.Names.Count == 0)
             {

@@ -1,10 +1,9 @@
 using System.Text.Json.Serialization;
+using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.Contexts;
 
-internal sealed record ContextListOutput(string? Current, Dictionary<string, ContextOutput> Contexts);
-
-internal sealed record ContextOutput(string Endpoints, string? ClusterId, string? Cacert);
+internal sealed record ContextListOutput(string? Current, Dictionary<string, SavedContext> Contexts);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(ContextListOutput))]

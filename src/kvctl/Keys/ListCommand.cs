@@ -103,33 +103,19 @@ internal static class ListCommand
 
     private static async Task<int> ListJsonAsync(Session session, KeyRange range, ListOptions options, CancellationToken cancellationToken)
     {
-        await using Utf8JsonWriter json = Json.To(session.Io.Output);
+        JsonArrayPrinter? json = null;
         long count = 0;
-        bool isFirst = true;
         await foreach (ListPage page in session.Client.ListPagesAsync(range, options, cancellationToken))
         {
-            if (isFirst)
+            json ??= new(session, $"{{\"revision\":{page.Revision},\"items\":");
+            count += page.Entries.Count;
+            if (page.Entries.Count > 0)
             {
-                json.WriteStartObject();
-                json.WriteNumber("revision", page.Revision);
-                json.WriteStartArray("items");
-                isFirst = false;
+                json.Add(string.Join(',', page.Entries.Select(item => Json.Serialize(ItemOutput.Of(item, !options.KeysOnly), KeysJson.Default.ItemOutput))));
             }
-
-            foreach (StoreEntry item in page.Entries)
-            {
-                Json.Append(json, ItemOutput.Of(item, withValue: !options.KeysOnly), KeysJson.Default.ItemOutput);
-                count++;
-            }
-
-            await json.FlushAsync(cancellationToken);
         }
 
-        json.WriteEndArray();
-        json.WriteNumber("count", count);
-        json.WriteEndObject();
-        await json.FlushAsync(cancellationToken);
-        session.Print("\n");
+        json!.End($",\"count\":{count}");
         return ExitCode.Ok;
     }
 }

@@ -1,3 +1,4 @@
+using RaftStore.Kvctl.Admin;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.LocalCluster;
@@ -100,8 +101,8 @@ internal sealed class ClusterContext
     }
 
     /// <summary>The entries of <c>kvctl member list</c>; empty if that command fails.</summary>
-    public async Task<JsonElement[]> ListMembersAsync() => await QueryAsync(["member", "list", "-o", "json"], TextWriter.Null) is { } json
-        ? [.. JsonElement.Parse(json).GetProperty("members").EnumerateArray()] : [];
+    public async Task<MemberOutput[]> ListMembersAsync() => await QueryAsync(["member", "list", "-o", "json"], TextWriter.Null) is { } json
+        ? [.. JsonSerializer.Deserialize(json, AdminJson.Default.MemberListOutput)!.Members] : [];
 
     /// <summary>Runs another kvctl command as the last step, and propagates its exit code.</summary>
     public async Task ForwardAsync(params string[] args)

@@ -100,7 +100,7 @@ internal sealed partial class ClusterDirectory(string root)
         }
 
         int Field(int index) => int.Parse(fields[index].ValueSpan);
-        (Size, BasePort, InitialSize) = (Field(1), Field(2), Field(fields[3].Success ? 3 : 1));
+        (Size, BasePort, InitialSize) = (Field(1), Field(2), Field(3));
         return true;
     }
 
@@ -194,7 +194,7 @@ internal sealed partial class ClusterDirectory(string root)
         File.WriteAllText(path, text);
     }
 
-    [GeneratedRegex(@"^([1-9]) ([0-9]{1,5})(?: ([35]))?\s*$")]
+    [GeneratedRegex(@"^([1-9]) ([0-9]{1,5}) ([35])\s*$")]
     private static partial Regex ConfigLine();
 
     [GeneratedRegex(@"^[A-Za-z0-9][A-Za-z0-9._-]{0,62}(=-?[0-9]{1,6})?\z")]

@@ -279,7 +279,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         for (var waited = Stopwatch.StartNew(); _cluster.Zones is not null && waited.Elapsed < NodeSupervisor.ReadyTimeout;
             await Task.Delay(NodeSupervisor.PollInterval, context.Cancellation))
         {
-            if (await context.ListMembersAsync() is [_, ..] members && members.All(member => member.TryGetProperty("zone", out _)))
+            if (await context.ListMembersAsync() is [_, ..] members && members.All(member => member.Zone is not null))
             {
                 return;
             }

@@ -129,7 +129,6 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
         await supervisor.WaitUntilReadyAsync(node);
     }
 
-    private async Task<bool> IsHealthyVoterAsync(int node) => (await context.ListMembersAsync()).Any(member =>
-        member.GetProperty("name").ValueEquals($"n{node}") && member.GetProperty("role").ValueEquals("voter")
-        && member.TryGetProperty("healthy", out JsonElement healthy) && healthy.ValueKind == JsonValueKind.True);
+    private async Task<bool> IsHealthyVoterAsync(int node) =>
+        (await context.ListMembersAsync()).Any(member => member.Name == $"n{node}" && member is { Role: "voter", Healthy: true });
 }

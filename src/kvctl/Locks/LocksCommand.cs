@@ -15,7 +15,7 @@ internal static class LocksCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             byte[] start = session.PrefixBytes(prefix.GetValue(session) ?? "");
-            LockList list = await session.Client.Maintenance.LocksAsync(start, ListOptions.MaxPageSize, session.Consistency, cancellationToken);
+            LockList list = await session.Client.Maintenance.LocksAsync(start, session.Consistency, cancellationToken);
             if (session.IsJson)
             {
                 session.Print(Json.Line(list, ApiJson.Default.LockList));
@@ -43,7 +43,7 @@ internal static class LocksCommand
     /// <exception cref="RaftStoreException">The cluster is unavailable.</exception>
     public static async Task<string> DescribeHolderAsync(Session session, string name, CancellationToken cancellationToken)
     {
-        LockList list = await session.Client.Maintenance.LocksAsync(name, ListOptions.MaxPageSize, ReadConsistency.Linearizable, cancellationToken);
+        LockList list = await session.Client.Maintenance.LocksAsync(name, ReadConsistency.Linearizable, cancellationToken);
         if (list.Locks.FirstOrDefault(queue => queue.Name == name)?.Holder is not { } holder)
         {
             return $"another client holds '{name}'";

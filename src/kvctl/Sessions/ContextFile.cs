@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Storage.Files;
 
@@ -8,7 +9,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <param name="Endpoints">Client addresses, separated by commas, as for <c>--endpoints</c>.</param>
 /// <param name="ClusterId">The expected cluster id; null accepts any.</param>
 /// <param name="CaFile">The file in <c>--cacert</c>; null for the system's trust store.</param>
-internal sealed record SavedContext(string Endpoints, string? ClusterId, string? CaFile);
+internal sealed record SavedContext(string Endpoints, string? ClusterId, [property: JsonPropertyName("cacert")] string? CaFile);
 
 /// <summary>The saved contexts of a user: one JSON file that only the user can read. Fields written by newer kvctl versions are preserved.</summary>
 internal sealed class ContextFile

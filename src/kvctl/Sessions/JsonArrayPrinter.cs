@@ -6,6 +6,7 @@ internal sealed class JsonArrayPrinter(Session session, string start)
 {
     private string? _head = start + "[";
 
+    /// <param name="item">One item, or several with commas between them.</param>
     public void Add(string item)
     {
         session.Print((_head ?? ",") + item);

@@ -12,6 +12,9 @@ internal static class SharedOptions
     public static DurationOption Ttl(string helpName, string description) =>
         new("--ttl", description) { HelpName = helpName, MaxHours = Durations.MaxTtlHours };
 
+    public static Option<string[]> Repeatable(string name, string helpName, string description) =>
+        new(name) { Description = $"{description} May be given several times.", HelpName = helpName };
+
     /// <summary>A text option that has a default.</summary>
     public static TextOption Text(string name, string helpName, string defaultValue, string description) =>
         new(name, helpName, description) { DefaultValueFactory = _ => defaultValue };

@@ -36,14 +36,14 @@ internal static class SnapshotFiles
             EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: true, skipsHash, progress) : null;
             if (etcd is { Origin: null })
             {
-                Warn(session, etcd.Warnings);
+                session.Warn(etcd.Warnings);
                 session.Print(session.IsJson ? ToJson(file, etcd) : Text(etcd, skipsHash));
                 return ExitCode.Ok;
             }
 
             BackupFile backup = etcd?.Origin ?? Read(files, path, keyFile, reader => BackupFile.Check(reader, path, progress));
             IEnumerable<string> losses = etcd is not null ? EtcdAuthBuckets.FindLosses(etcd.Auth) : [];
-            Warn(session, losses.Select(loss => $"if you restore etcd from this file: {loss}"));
+            session.Warn(losses.Select(loss => $"if you restore etcd from this file: {loss}"));
             session.Print(session.IsJson ? ToJson(file, backup) : Text(backup) + Verdict(skipsHash));
             return ExitCode.Ok;
         }, cancellationToken);
@@ -57,7 +57,7 @@ internal static class SnapshotFiles
             EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: false, skipsHash, progress) : null;
             BackupFile? backup = etcd is null ? Read(files, path, target.KeyFile, reader => BackupFile.Check(reader, path, progress)) : etcd.Origin;
             using KvStore store = etcd?.Store ?? Read(files, path, target.KeyFile, reader => BackupFile.Load(reader, path, progress));
-            Warn(session, etcd is { Origin: null, Auth.IsEnabled: false } ? [.. etcd.Warnings, NoProtection] : etcd?.Warnings ?? []);
+            session.Warn(etcd is { Origin: null, Auth.IsEnabled: false } ? [.. etcd.Warnings, NoProtection] : etcd?.Warnings ?? []);
             return CreateCluster(
                 session, target, backup?.Cluster ?? ClusterId.None, backup?.Metadata.LastIncluded ?? new EntryId(1, 1), store.Current.Revision, store);
         }, cancellationToken);
@@ -106,14 +106,6 @@ internal static class SnapshotFiles
     {
         using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(EncryptedFile.Open(files.Open(path, FileOpenMode.Read), path, keyFile.Keys), path);
         return read(reader);
-    }
-
-    private static void Warn(Session session, IEnumerable<string> warnings)
-    {
-        foreach (string warning in warnings)
-        {
-            session.Note($"warning: {warning}");
-        }
     }
 
     /// <summary>Reports the bytes of all passes over a file, once a second.</summary>

@@ -37,10 +37,4 @@ internal static class Json
         JsonSerializer.Serialize(json, value, type);
         return Encoding.UTF8.GetString(buffer.WrittenSpan);
     }
-
-    /// <summary>A streaming writer, for output that may not fit in memory.</summary>
-    public static Utf8JsonWriter To(Stream stream) => new(stream, Options);
-
-    /// <summary>Adds a record to a streaming writer's array. The serializer itself would flush the stream after every record.</summary>
-    public static void Append<T>(Utf8JsonWriter json, T value, JsonTypeInfo<T> type) => json.WriteRawValue(Serialize(value, type), skipInputValidation: true);
 }
