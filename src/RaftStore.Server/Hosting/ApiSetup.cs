@@ -82,8 +82,7 @@ internal static class ApiSetup
         app.Create<LockEndpoints>().Map(app);
         app.Create<SettingsEndpoint>().Map(app);
         app.Create<IncrementEndpoint>().Map(app);
-        app.Create<CompactEndpoint>().Map(app);
-        app.Create<RevisionBumpEndpoint>().Map(app);
+        app.Create<CompactionEndpoints>().Map(app);
         app.Create<SnapshotEndpoint>().Map(app);
         app.Create<BackupsEndpoint>().Map(app);
         app.Create<QuotaEndpoints>().Map(app);

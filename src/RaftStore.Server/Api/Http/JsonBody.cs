@@ -17,10 +17,24 @@ internal sealed record JsonLimits(int MaxDepth = 4, int MaxItems = int.MaxValue,
     public static readonly JsonLimits Default = new();
 }
 
+/// <summary>An <see cref="ApiHandler"/> that also gets the request's parsed body.</summary>
+internal delegate ValueTask<Problem?> JsonHandler<in T>(HttpContext context, ApiRequest request, T body);
+
 /// <summary>Reads and writes the records of <see cref="ApiJson"/> as request and response bodies.</summary>
 internal static class JsonBody
 {
     private static readonly JsonSerializerOptions Options = CreateOptions();
+
+    /// <summary>Maps POST with a JSON body. The handler runs only if the body can be parsed.</summary>
+    public static IEndpointConventionBuilder MapPost<T>(this IEndpointRouteBuilder routes, string pattern, JsonHandler<T> handler, JsonLimits? limits = null)
+    {
+        BodyReader bodies = routes.ServiceProvider.GetRequiredService<BodyReader>();
+        return routes.MapPost(pattern, async (context, request) =>
+        {
+            (T body, Problem? malformed) = await bodies.ReadJsonAsync<T>(context, request, limits);
+            return malformed ?? await handler(context, request, body);
+        });
+    }
 
     /// <summary>Reads and parses the body of a request.</summary>
     /// <returns>The record, which is only valid if there is no error.</returns>

@@ -23,7 +23,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             .Describe<MemberChangeResponse>("Promote a learner to a voter", [Parameters.Force]);
         routes.MapPost("/v1/cluster/members/{member}/replace", ReplaceAsync)
             .Describe<AddMemberRequest, MemberChangeResponse>("Replace a member in one joint change", [Parameters.Force]);
-        routes.MapPost("/v1/cluster/transfer", TransferAsync).WithMetricName("transfer")
+        routes.MapPost<TransferLeadershipRequest>("/v1/cluster/transfer", TransferAsync).WithMetricName("transfer")
             .Describe<TransferLeadershipRequest, TransferLeadershipResponse>("Transfer leadership");
     }
 
@@ -57,11 +57,10 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
         ?? Respond(context, await members.PromoteAsync(request.Call, id, Parameters.Force.IsSet(request.Target)));
 
     /// <summary>Handles <c>POST /v1/cluster/transfer</c>.</summary>
-    private async ValueTask<Problem?> TransferAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> TransferAsync(HttpContext context, ApiRequest request, TransferLeadershipRequest body)
     {
-        (TransferLeadershipRequest body, Problem? invalid) = await bodies.ReadJsonAsync<TransferLeadershipRequest>(context, request);
         NodeId to = NodeId.None;
-        if ((invalid ?? (body.To is null ? null : members.Find(body.To, out to))) is { } refused)
+        if (body.To is not null && members.Find(body.To, out to) is { } refused)
         {
             return refused;
         }

@@ -5,22 +5,17 @@ using RaftStore.Services.Members;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>POST /v1/cluster/finalize</c>: ends a rolling upgrade.</summary>
-internal sealed class UpgradeEndpoint(UpgradeService upgrades, BodyReader bodies, CommonHeaders common)
+internal sealed class UpgradeEndpoint(UpgradeService upgrades, CommonHeaders common)
 {
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Cluster", "members", RequiredPermission.Members);
-        routes.MapPost("/v1/cluster/finalize", FinalizeAsync)
+        routes.MapPost<FinalizeUpgradeRequest>("/v1/cluster/finalize", FinalizeAsync)
             .Describe<FinalizeUpgradeRequest, FinalizeUpgradeResponse>("Finalize a rolling upgrade");
     }
 
-    private async ValueTask<Problem?> FinalizeAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> FinalizeAsync(HttpContext context, ApiRequest request, FinalizeUpgradeRequest body)
     {
-        if (await bodies.ReadJsonAsync<FinalizeUpgradeRequest>(context, request) is (_, { } invalid))
-        {
-            return invalid;
-        }
-
         var (previous, current, problem) = await upgrades.FinalizeAsync(request.Call);
         return problem ?? common.WriteJson(context.Response, new FinalizeUpgradeResponse((int)current, (int)previous));
     }

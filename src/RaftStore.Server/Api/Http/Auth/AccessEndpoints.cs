@@ -5,7 +5,7 @@ using RaftStore.Services.Accounts;
 namespace RaftStore.Server.Api.Http.Auth;
 
 /// <summary>The parts of <c>/v1/auth</c> that concern issuers: their list, the access file, and single sign-on.</summary>
-internal sealed class AccessEndpoints(AuthService auth, AccessService access, SignOnService signOn, BodyReader bodies, CommonHeaders common)
+internal sealed class AccessEndpoints(AuthService auth, AccessService access, SignOnService signOn, CommonHeaders common)
 {
     /// <summary>The longest access file. It has room for all the records that a cluster may have, at 400 bytes each.</summary>
     private const int MaxFileBytes = 4 << 20;
@@ -21,15 +21,15 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
             .Describe<NameResponse>("Delete an issuer, and the people who have signed on there");
         routes.MapGetAndHead("/v1/auth/access", ExportAsync)
             .Describe<AccessFile>("Read all roles, users and issuers, without secrets");
-        routes.MapPost("/v1/auth/access", ApplyAsync).WithBodyLimit(BodyLimits.Json(MaxFileBytes))
+        routes.MapPost<ApplyAccessRequest>("/v1/auth/access", ApplyAsync, FileLimits).WithBodyLimit(BodyLimits.Json(MaxFileBytes))
             .Describe<ApplyAccessRequest, ApplyAccessResponse>("Create or change roles, users and issuers, in one change");
 
         RouteGroupBuilder anonymous = app.MapApiGroup("Auth", "login", RequiredPermission.None);
         anonymous.MapGetAndHead("/v1/auth/sign-on", (context, _) => new(Write(context, new SignOnProviders(signOn.Providers))))
             .Describe<SignOnProviders>("List the issuers at which people can sign on");
-        anonymous.MapPost("/v1/auth/sign-on/start", StartSignOnAsync)
+        anonymous.MapPost<SignOnStartRequest>("/v1/auth/sign-on/start", StartSignOnAsync)
             .Describe<SignOnStartRequest, SignOnStart>("Begin a single sign-on");
-        anonymous.MapPost("/v1/auth/sign-on/finish", FinishSignOnAsync)
+        anonymous.MapPost<SignOnFinishRequest>("/v1/auth/sign-on/finish", FinishSignOnAsync)
             .Describe<SignOnFinishRequest, NewTokenResponse>("Exchange an issuer's code for a token");
     }
 
@@ -57,14 +57,8 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
     }
 
     /// <summary>Handles <c>POST /v1/auth/access</c>.</summary>
-    private async ValueTask<Problem?> ApplyAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> ApplyAsync(HttpContext context, ApiRequest request, ApplyAccessRequest body)
     {
-        (ApplyAccessRequest body, Problem? malformed) = await bodies.ReadJsonAsync<ApplyAccessRequest>(context, request, FileLimits);
-        if (malformed is not null)
-        {
-            return malformed;
-        }
-
         if (AccessJson.Validate(body, out WantedAccess wanted) is { } invalid)
         {
             return invalid;
@@ -75,27 +69,15 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
     }
 
     /// <summary>Handles <c>POST /v1/auth/sign-on/start</c>.</summary>
-    private async ValueTask<Problem?> StartSignOnAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> StartSignOnAsync(HttpContext context, ApiRequest request, SignOnStartRequest body)
     {
-        (SignOnStartRequest body, Problem? malformed) = await bodies.ReadJsonAsync<SignOnStartRequest>(context, request);
-        if (malformed is not null)
-        {
-            return malformed;
-        }
-
         (SignOnStart? start, Problem? refused) = await signOn.StartAsync(body);
         return refused ?? Write(context, start!);
     }
 
     /// <summary>Handles <c>POST /v1/auth/sign-on/finish</c>.</summary>
-    private async ValueTask<Problem?> FinishSignOnAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> FinishSignOnAsync(HttpContext context, ApiRequest request, SignOnFinishRequest body)
     {
-        (SignOnFinishRequest body, Problem? malformed) = await bodies.ReadJsonAsync<SignOnFinishRequest>(context, request);
-        if (malformed is not null)
-        {
-            return malformed;
-        }
-
         (NewTokenResponse? login, Problem? refused) = await signOn.FinishAsync(request.Call, body);
         return refused ?? Write(context, login!);
     }

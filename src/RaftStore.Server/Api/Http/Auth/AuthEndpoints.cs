@@ -27,7 +27,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
             .Describe<AuthStatus>("Enable authentication");
         routes.MapPost("/v1/auth/disable", (context, request) => SwitchAsync(context, request, isOn: false))
             .Describe<AuthStatus>("Disable authentication");
-        routes.MapPost("/v1/auth/login", LogInAsync).RequirePermission(RequiredPermission.None).WithMetricName("login")
+        routes.MapPost<LoginRequest>("/v1/auth/login", LogInAsync).RequirePermission(RequiredPermission.None).WithMetricName("login")
             .Describe<LoginRequest, NewTokenResponse>("Exchange a password for a token");
 
         routes.MapGetAndHead("/v1/auth/users", ListUsersAsync)
@@ -49,9 +49,9 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         routes.MapDelete("/v1/auth/roles/{name}", HandleRoleAsync)
             .Describe<NameResponse>("Delete a role");
 
-        routes.MapGetAndHead("/v1/auth/tokens", HandleTokensAsync)
+        routes.MapGetAndHead("/v1/auth/tokens", ListTokensAsync)
             .Describe<TokenList>("List the tokens");
-        routes.MapPost("/v1/auth/tokens", HandleTokensAsync)
+        routes.MapPost<CreateTokenRequest>("/v1/auth/tokens", CreateTokenAsync)
             .Describe<CreateTokenRequest, NewTokenResponse>("Create a token for a machine");
         routes.MapDelete("/v1/auth/tokens/{name}", DeleteTokenAsync)
             .Describe<NameResponse>("Delete a token");
@@ -65,14 +65,8 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         await auth.SwitchAsync(request.Call, isOn) ?? Write(context, new AuthStatus(isOn));
 
     /// <summary>Handles <c>POST /v1/auth/login</c>.</summary>
-    private async ValueTask<Problem?> LogInAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> LogInAsync(HttpContext context, ApiRequest request, LoginRequest body)
     {
-        (LoginRequest body, Problem? malformed) = await bodies.ReadJsonAsync<LoginRequest>(context, request);
-        if (malformed is not null)
-        {
-            return malformed;
-        }
-
         (NewToken? made, Problem? refused) = await auth.LogInAsync(request.Call, body.User, body.Password, context.RequestAborted);
         return refused ?? Write(context, AuthJson.ToResponse(made!));
     }
@@ -152,18 +146,17 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         return refused ?? (rules!.FindRole(name) is { } found ? Write(context, AuthJson.ToRoleInfo(found)) : NoRole(name));
     }
 
-    /// <summary>Handles <c>/v1/auth/tokens</c>.</summary>
-    private async ValueTask<Problem?> HandleTokensAsync(HttpContext context, ApiRequest request)
+    /// <summary>Handles <c>GET /v1/auth/tokens</c>.</summary>
+    private async ValueTask<Problem?> ListTokensAsync(HttpContext context, ApiRequest request)
     {
-        if (!HttpMethods.IsPost(context.Request.Method))
-        {
-            (AuthView? rules, Problem? unread) = await auth.ReadAsync(request.Call);
-            return unread ?? Write(context, new TokenList([.. rules!.Accounts.Where(account => account.IsToken).Select(AuthJson.ToTokenInfo)]));
-        }
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
+        return refused ?? Write(context, new TokenList([.. rules!.Accounts.Where(account => account.IsToken).Select(AuthJson.ToTokenInfo)]));
+    }
 
-        (CreateTokenRequest body, Problem? invalid) = await bodies.ReadJsonAsync<CreateTokenRequest>(context, request);
-        long ttlMs = 0;
-        if ((invalid ?? AuthJson.Validate(body, out ttlMs)) is { } malformed)
+    /// <summary>Handles <c>POST /v1/auth/tokens</c>.</summary>
+    private async ValueTask<Problem?> CreateTokenAsync(HttpContext context, ApiRequest request, CreateTokenRequest body)
+    {
+        if (AuthJson.Validate(body, out long ttlMs) is { } malformed)
         {
             return malformed;
         }

@@ -7,7 +7,7 @@ using RaftStore.Services.Leases;
 namespace RaftStore.Server.Api.Http.Leases;
 
 /// <summary><c>/v1/leases</c>: grants, shows, renews and revokes leases.</summary>
-internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyReader bodies, CommonHeaders common)
+internal sealed class LeaseEndpoints(KvService store, LeaseService leases, CommonHeaders common)
 {
     /// <summary>About the length of a lease in a list.</summary>
     private const int LeaseJsonBytes = 64;
@@ -19,7 +19,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         RouteGroupBuilder routes = app.MapApiGroup("Leases", "leases", RequiredPermission.Authenticated);
         routes.MapGet("/v1/leases", ListAsync)
             .Describe<LeaseList>("List the leases", [Parameters.LeaseLimit, Parameters.Consistency]);
-        routes.MapPost("/v1/leases", GrantAsync)
+        routes.MapPost<GrantLeaseRequest>("/v1/leases", GrantAsync)
             .Describe<GrantLeaseRequest, LeaseInfo>("Grant a lease");
         routes.MapGet("/v1/leases/{lease}", GetAsync)
             .Describe<LeaseInfo>("Read a lease", [Parameters.LeaseKeys, Parameters.LeaseLimit, Parameters.Encoding, Parameters.Consistency]);
@@ -92,17 +92,17 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 
     private static int LimitOf(ApiRequest request) => (int?)Parameters.LeaseLimit.Of(request.Target) ?? int.MaxValue;
 
-    private async ValueTask<Problem?> GrantAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> GrantAsync(HttpContext context, ApiRequest request, GrantLeaseRequest body)
     {
-        (GrantLeaseRequest body, Problem? refused) = await bodies.ReadJsonAsync<GrantLeaseRequest>(context, request);
-        long ttlMs = 0;
-        long id = 0;
-        refused ??= TimeToLive.Parse(body.Ttl, out ttlMs)
-            ?? (body.Id is null || TryParseId(body.Id, out id)
-                ? null : JsonBody.Invalid("'id' must be a whole number other than 0. Leave it out to get a free one."));
-        if (refused is not null)
+        if (TimeToLive.Parse(body.Ttl, out long ttlMs) is { } invalidTtl)
         {
-            return refused;
+            return invalidTtl;
+        }
+
+        long id = 0;
+        if (body.Id is not null && !TryParseId(body.Id, out id))
+        {
+            return JsonBody.Invalid("'id' must be a whole number other than 0. Leave it out to get a free one.");
         }
 
         request.Audit?.Lease = id;
