@@ -135,12 +135,10 @@ public static class EtcdSnapshotWriter
 
     private static void AddKey(BoltWriter bolt, in KvItemSpan item, long position, bool withValue)
     {
-        int bytes = Protobuf.SizeOfBytes(item.Key.Length) + Protobuf.SizeOfNumber(item.CreateRevision) + Protobuf.SizeOfNumber(item.ModRevision)
-            + Protobuf.SizeOfNumber(item.Version) + Protobuf.SizeOfBytes(item.ValueLength) + Protobuf.SizeOfNumber(item.Lease);
-        Span<byte> record = bolt.Add(RevisionKey(stackalloc byte[RevisionKeyBytes], item.ModRevision, position), bytes);
+        Span<byte> record = bolt.Add(RevisionKey(stackalloc byte[RevisionKeyBytes], item.ModRevision, position), Protobuf.SizeOfKeyValue(item));
         if (withValue)
         {
-            record.Write(1, item.Key).Write(2, item.CreateRevision).Write(3, item.ModRevision).Write(4, item.Version).Write(5, item.Value).Write(6, item.Lease);
+            record.WriteKeyValue(item);
         }
     }
 

@@ -2,11 +2,13 @@ using System.Buffers;
 using System.Numerics;
 using System.Text;
 using System.Text.Unicode;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Node.Codec;
 
 namespace RaftStore.Backup.EtcdFiles;
 
 /// <summary>Writes protobuf fields with numbers below 16. A serializer would need an object for each key, and could not give its length beforehand.</summary>
-internal static class Protobuf
+public static class Protobuf
 {
     /// <summary>The length of a field with a number. Zero takes no space.</summary>
     public static int SizeOfNumber(long number) => number == 0 ? 0 : 2 + (BitOperations.Log2(unchecked((ulong)number)) / 7);
@@ -14,16 +16,32 @@ internal static class Protobuf
     /// <summary>The length of a field with so many bytes. Empty fields take no space.</summary>
     public static int SizeOfBytes(int length) => SizeOfNumber(length) + length;
 
+    /// <summary>The length of etcd's message <c>KeyValue</c>.</summary>
+    public static int SizeOfKeyValue(in KvItemSpan item) => SizeOfBytes(item.Key.Length) + SizeOfNumber(item.CreateRevision) + SizeOfNumber(item.ModRevision)
+        + SizeOfNumber(item.Version) + SizeOfBytes(item.ValueLength) + SizeOfNumber(item.Lease);
+
+    /// <summary>Writes etcd's message <c>KeyValue</c>.</summary>
+    public static void WriteKeyValue(this Span<byte> target, in KvItemSpan item)
+    {
+        target = target.Write(1, item.Key).Write(2, item.CreateRevision).Write(3, item.ModRevision).Write(4, item.Version);
+        target = item.ValueLength == 0 ? target : target.WriteLength(5, item.ValueLength);
+        item.CopyValueTo(target);
+        target[item.ValueLength..].Write(6, item.Lease);
+    }
+
     /// <summary>Writes a field, and returns the space after it.</summary>
-    public static Span<byte> Write(this Span<byte> target, int field, long number) => WriteTagged(target, field << 3, number);
+    public static Span<byte> Write(this Span<byte> target, int field, long number) => number == 0 ? target : WriteTagged(target, field << 3, number);
 
     /// <inheritdoc cref="Write(Span{byte}, int, long)"/>
     public static Span<byte> Write(this Span<byte> target, int field, scoped ReadOnlySpan<byte> bytes)
     {
-        target = WriteTagged(target, (field << 3) | 2, bytes.Length);
+        target = bytes.IsEmpty ? target : target.WriteLength(field, bytes.Length);
         bytes.CopyTo(target);
         return target[bytes.Length..];
     }
+
+    /// <summary>Begins a field with so many bytes, even with none, and returns the space for them.</summary>
+    public static Span<byte> WriteLength(this Span<byte> target, int field, long length) => WriteTagged(target, (field << 3) | 2, length);
 
     /// <summary>Appends a field.</summary>
     public static ArrayBufferWriter<byte> With(this ArrayBufferWriter<byte> message, int field, long number)
@@ -43,11 +61,6 @@ internal static class Protobuf
 
     private static Span<byte> WriteTagged(Span<byte> target, int tag, long number)
     {
-        if (number == 0)
-        {
-            return target;
-        }
-
         target[0] = (byte)tag;
         int at = 1;
         ulong rest = unchecked((ulong)number);
@@ -102,19 +115,5 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> message)
 
     private static FormatException Malformed() => new("a record is not valid protobuf");
 
-    private long ReadVarint()
-    {
-        long number = 0;
-        for (int at = 0; at < Math.Min(10, _rest.Length); at++)
-        {
-            number |= (_rest[at] & 0x7FL) << (7 * at);
-            if (_rest[at] < 0x80)
-            {
-                _rest = _rest[(at + 1)..];
-                return number;
-            }
-        }
-
-        throw Malformed();
-    }
+    private long ReadVarint() => ProtobufMessages.TryReadNumber(ref _rest, out ulong number) ? unchecked((long)number) : throw Malformed();
 }

@@ -64,7 +64,8 @@ public static class ProtobufMessages
         }
     }
 
-    private static bool TryReadNumber(ref ReadOnlySpan<byte> bytes, out ulong number)
+    /// <summary>Reads a varint, and moves past it. Returns false if it is incomplete or too long.</summary>
+    public static bool TryReadNumber(scoped ref ReadOnlySpan<byte> bytes, out ulong number)
     {
         number = 0;
         for (int i = 0; i < bytes.Length && i < 10; i++)

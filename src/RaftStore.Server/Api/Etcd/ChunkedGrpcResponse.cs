@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using DotNext.Buffers;
+using RaftStore.Backup.EtcdFiles;
 using RaftStore.Etcd;
 using RaftStore.Server.Middleware;
 
@@ -118,8 +119,10 @@ internal sealed class ChunkedGrpcResponse
         (int position, long before) = (_parts.Count, _length);
         _parts.Add(default);
         addMessage();
-        byte[] header = new byte[1 + DeferredKeyValueList.LengthOf(_length - before)];
-        DeferredKeyValueList.WriteField(header, field, _length - before, isLength: true);
+
+        // Even an empty message has a tag and a length.
+        byte[] header = new byte[Math.Max(2, Protobuf.SizeOfNumber(_length - before))];
+        header.AsSpan().WriteLength(field, _length - before);
         _parts[position] = (header, null, 0);
         _length += header.Length;
     }

@@ -1,4 +1,4 @@
-using System.Numerics;
+using RaftStore.Backup.EtcdFiles;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Kv;
@@ -60,26 +60,6 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         _ => [],
     };
 
-    /// <summary>The length of a number as a protobuf varint, in bytes.</summary>
-    public static int LengthOf(long number) => (BitOperations.Log2(unchecked((ulong)number) | 1) / 7) + 1;
-
-    /// <summary>Writes a protobuf field's tag, followed by the field's numeric value or its length.</summary>
-    /// <param name="field">The protobuf field number, which must be below 16 so that the tag fits into one byte.</param>
-    /// <returns>The unused remainder of the <paramref name="target"/> buffer.</returns>
-    public static Span<byte> WriteField(Span<byte> target, int field, long number, bool isLength)
-    {
-        int length = 0;
-        target[length++] = (byte)((field << 3) | (isLength ? 2 : 0));
-        ulong rest = unchecked((ulong)number);
-        for (; rest >= 0x80; rest >>= 7)
-        {
-            target[length++] = unchecked((byte)(rest | 0x80));
-        }
-
-        target[length++] = (byte)rest;
-        return target[length..];
-    }
-
     /// <summary>Enumerates the items, copying each one out of the store.</summary>
     public async IAsyncEnumerable<KeyValue> ItemsAsync(HttpContext context)
     {
@@ -139,34 +119,20 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         return isFirst;
     }
 
-    /// <summary>The length of a <see cref="KeyValue"/>. Fields with their default value are left out.</summary>
-    private static int LengthOf(in KvItemSpan item) => FieldLength(item.Key.Length) + item.Key.Length + FieldLength(item.CreateRevision)
-        + FieldLength(item.ModRevision) + FieldLength(item.Version) + FieldLength(item.ValueLength) + item.ValueLength + FieldLength(item.Lease);
-
-    private static int FieldLength(long number) => number == 0 ? 0 : 1 + LengthOf(number);
-
     private static int Write(IBufferWriter<byte> target, int field, in KvItemSpan item)
     {
-        int length = LengthOf(item);
-        int total = FieldLength(length) + length;
-        Span<byte> rest = WriteField(target.GetSpan(total), field, length, isLength: true);
-        rest = WriteField(rest, 1, item.Key.Length, isLength: true);
-        item.Key.CopyTo(rest);
-        rest = rest[item.Key.Length..];
-        rest = WriteField(rest, 2, item.CreateRevision, isLength: false);
-        rest = WriteField(rest, 3, item.ModRevision, isLength: false);
-        rest = WriteField(rest, 4, item.Version, isLength: false);
-        rest = item.ValueLength == 0 ? rest : WriteField(rest, 5, item.ValueLength, isLength: true);
-        item.CopyValueTo(rest);
-        _ = item.Lease == 0 ? rest : WriteField(rest[item.ValueLength..], 6, item.Lease, isLength: false);
+        int length = Protobuf.SizeOfKeyValue(item);
+        int total = Protobuf.SizeOfBytes(length);
+        target.GetSpan(total).WriteLength(field, length).WriteKeyValue(item);
         target.Advance(total);
         return total;
     }
 
     private bool Measure(in KvItemSpan item)
     {
-        int length = LengthOf(item);
-        (LongestBytes, EncodedBytes) = (Math.Max(LongestBytes, length), EncodedBytes + FieldLength(length) + length);
+        int length = Protobuf.SizeOfKeyValue(item);
+        LongestBytes = Math.Max(LongestBytes, length);
+        EncodedBytes += Protobuf.SizeOfBytes(length);
         return true;
     }
 
