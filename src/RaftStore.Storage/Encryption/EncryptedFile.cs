@@ -17,7 +17,7 @@ namespace RaftStore.Storage.Encryption;
 /// 32  chunks of 65,536 bytes, or fewer in the last. Each is a message of Cipher, with its number from 0 (an i64) as associated data
 /// </code>
 /// </remarks>
-public sealed class EncryptedFile : IFile
+public sealed class EncryptedFile : ChunkedFile, IFile
 {
     internal const int HeaderBytes = 32;
     internal const int ChunkBytes = 64 << 10;
@@ -45,9 +45,6 @@ public sealed class EncryptedFile : IFile
         LengthBytes = (chunks * ChunkBytes) + Math.Max(0, restBytes - Cipher.OverheadBytes);
     }
 
-    /// <inheritdoc/>
-    public long LengthBytes { get; private set; }
-
     /// <summary>Gives access to the plaintext of an existing file. A file that is not encrypted is returned as it is.</summary>
     /// <param name="file">The result takes ownership of the file. It is closed if this method throws.</param>
     /// <param name="path">The file's path, for messages.</param>
@@ -67,23 +64,6 @@ public sealed class EncryptedFile : IFile
             file.Dispose();
             throw;
         }
-    }
-
-    /// <inheritdoc/>
-    public int Read(long offsetBytes, Span<byte> target)
-    {
-        int total = (int)Math.Clamp(LengthBytes - offsetBytes, 0, target.Length);
-        for (Span<byte> rest = target[..total]; !rest.IsEmpty;)
-        {
-            (long number, long start) = Math.DivRem(offsetBytes, ChunkBytes);
-            int count = Math.Min(rest.Length, ChunkBytes - (int)start);
-            Load(number);
-            _chunk.AsSpan((int)start, count).CopyTo(rest);
-            rest = rest[count..];
-            offsetBytes += count;
-        }
-
-        return total;
     }
 
     /// <inheritdoc/>
@@ -117,7 +97,7 @@ public sealed class EncryptedFile : IFile
     public void DataSync() => _file.DataSync();
 
     /// <inheritdoc/>
-    public void Dispose()
+    public override void Dispose()
     {
         _file.Dispose();
         _cipher.Dispose();
@@ -146,6 +126,13 @@ public sealed class EncryptedFile : IFile
     {
         using IFile file = files.Open(path, FileOpenMode.Read);
         return KeyIn(ReadHeader(file));
+    }
+
+    /// <inheritdoc/>
+    protected override ReadOnlySpan<byte> Fetch(long offset)
+    {
+        Load(offset / ChunkBytes);
+        return _chunk.AsSpan((int)(offset % ChunkBytes));
     }
 
     private static byte[] ReadHeader(IFile file)

@@ -1,10 +1,12 @@
-namespace RaftStore.Backup;
+namespace RaftStore.Storage.Files;
 
 /// <summary>A file that is loaded one chunk at a time. A read may span chunks. Not thread-safe.</summary>
-internal abstract class ChunkedFile : IReadableFile
+public abstract class ChunkedFile : IReadableFile
 {
-    public long LengthBytes { get; protected init; }
+    /// <inheritdoc/>
+    public long LengthBytes { get; protected set; }
 
+    /// <inheritdoc/>
     public int Read(long offsetBytes, Span<byte> target)
     {
         int total = (int)Math.Clamp(LengthBytes - offsetBytes, 0, target.Length);
@@ -19,6 +21,7 @@ internal abstract class ChunkedFile : IReadableFile
         return total;
     }
 
+    /// <inheritdoc/>
     public abstract void Dispose();
 
     /// <summary>Returns the bytes from an offset to the end of its chunk. They are valid until the next call.</summary>
