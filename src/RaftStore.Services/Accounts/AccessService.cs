@@ -97,10 +97,9 @@ internal sealed class AccessService(ReplicaHost host, AuthService auth, IssuerKe
     {
         AuthRecord record = (after ?? before)!;
         string action = (before, after) switch { (null, _) => "add", (_, null) => "delete", _ => "change" };
-        string kind = record switch { AuthRole => "role", AuthIssuer => "issuer", AuthAccount { IsToken: true } => "token", _ => "user" };
         string[] old = AuditedGrants.GrantsOf(before);
         string[] now = AuditedGrants.GrantsOf(after);
-        return new AccessChange(action, kind, record.Name, Parse(now.Except(old)), Parse(old.Except(now)));
+        return new AccessChange(action, AuditedGrants.KindOf(record), record.Name, Parse(now.Except(old)), Parse(old.Except(now)));
 
         static JsonElement[] Parse(IEnumerable<string> grants) => [.. grants.Select(grant => JsonElement.Parse(grant))];
     }

@@ -19,7 +19,7 @@ internal sealed class AuditedGrants
     private AuditedGrants(AuthRecord? before, AuthRecord? after)
     {
         Name = (before ?? after)!.Name;
-        _kind = (before ?? after) switch { AuthRole => "role", AuthIssuer => "issuer", AuthAccount { IsToken: true } => "token", _ => "user" };
+        _kind = KindOf(before ?? after);
         _isDeleted = after is null;
         _granted = new(GrantsOf(after).Except(GrantsOf(before)), StringComparer.Ordinal);
         _revoked = new(GrantsOf(before).Except(GrantsOf(after)), StringComparer.Ordinal);
@@ -65,6 +65,10 @@ internal sealed class AuditedGrants
             json.WriteRawValue($"[{string.Join(',', grants)}]");
         }
     }
+
+    /// <summary>The word for a record's kind.</summary>
+    public static string KindOf(AuthRecord? record) =>
+        record switch { AuthRole => "role", AuthIssuer => "issuer", AuthAccount { IsToken: true } => "token", _ => "user" };
 
     /// <summary>What a record grants, each as JSON; empty for null.</summary>
     public static string[] GrantsOf(AuthRecord? record) => record switch
