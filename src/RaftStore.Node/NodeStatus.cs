@@ -65,7 +65,7 @@ public sealed record NodeStatus
     public ImmutableArray<SmallMember> SmallMembers { get; init; } = [];
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
-    public DivergenceReport? Divergence { get; init; }
+    public QuarantineInfo? Divergence { get; init; }
 
     /// <summary>The last snapshot from another node that was damaged and dropped; null if there was none.</summary>
     public RefusedSnapshot? RefusedSnapshot { get; init; }
@@ -163,13 +163,6 @@ public sealed record DiskShortage(long FreeBytes, long NeededBytes);
 
 /// <summary>Duration of a log write with its sync, in microseconds.</summary>
 public readonly record struct SyncLatency(long P50Microseconds, long P99Microseconds, long MaxMicroseconds);
-
-/// <summary>Why a node's state is known to differ from the other members' states.</summary>
-/// <param name="Index">The applied index at which the hashes were compared.</param>
-/// <param name="OwnHash">The hash of this node's state.</param>
-/// <param name="OtherHash">The majority's hash, or one other member's hash if no majority agreed.</param>
-/// <param name="HasMajority">False if no majority agreed on a hash, so that the correct state is unknown.</param>
-public sealed record DivergenceReport(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
 /// <summary>The progress of loading a snapshot. The old state is dropped first, so that memory holds only one state. Until the snapshot is loaded, the node
 /// serves no data and does not lead.</summary>

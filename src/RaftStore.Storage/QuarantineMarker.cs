@@ -1,19 +1,20 @@
-using System.Buffers;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;
 
-/// <summary>Why a node was quarantined, according to its marker.</summary>
+/// <summary>Why a node's state is known to differ from the other members' states.</summary>
 /// <param name="Index">The applied index at which the hashes were compared; 0 if the marker is unreadable.</param>
-/// <param name="OwnHash">The hash of the node's own state.</param>
-/// <param name="OtherHash">The hash of the other members' state.</param>
-/// <param name="HasMajority">True if a majority of the members had the same hash, which differed from this node's.</param>
+/// <param name="OwnHash">The hash of this node's state.</param>
+/// <param name="OtherHash">The majority's hash, or one other member's hash if no majority agreed.</param>
+/// <param name="HasMajority">False if no majority agreed on a hash, so that the correct state is unknown.</param>
 public sealed record QuarantineInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
 /// <summary>The file that marks this node's state as corrupt. Only the file's existence matters. The content is informational, so even a damaged file counts as
 /// a marker. Not thread-safe.</summary>
-public sealed class QuarantineMarker
+/// <param name="keepsHashes">False in an encrypted directory, where a state hash could confirm a guessed value.</param>
+public sealed class QuarantineMarker(IFileSystem files, string directory, bool keepsHashes)
 {
     /// <summary>The file's name in the data directory.</summary>
     public const string Name = "quarantine.json";
@@ -21,44 +22,27 @@ public sealed class QuarantineMarker
     /// <summary>The maximum length of the marker file. A normal marker takes about 200 bytes.</summary>
     private const int MaxLengthBytes = 4096;
 
-    private static readonly JsonWriterOptions Layout = new() { Indented = true, NewLine = "\n" };
+    private static readonly QuarantineInfo Unreadable = new(0, "", "", HasMajority: true);
 
-    private readonly IFileSystem _files;
-    private readonly string _directory;
-    private readonly bool _keepsHashes;
-
-    /// <param name="keepsHashes">False in an encrypted directory, where a state hash could confirm a guessed value.</param>
-    internal QuarantineMarker(IFileSystem files, string directory, bool keepsHashes)
-    {
-        _keepsHashes = keepsHashes;
-        _files = files;
-        _directory = directory;
-    }
-
-    private string Path => DurableFiles.Combine(_directory, Name);
+    private string Path => DurableFiles.Combine(directory, Name);
 
     /// <summary>Reads the marker; null if there is none.</summary>
     public QuarantineInfo? Read()
     {
-        if (!_files.FileExists(Path))
+        if (!files.FileExists(Path))
         {
             return null;
         }
 
         try
         {
-            using JsonDocument document = JsonDocument.Parse(DurableFiles.ReadAll(_files, Path, MaxLengthBytes));
-            JsonElement root = document.RootElement;
-            return new QuarantineInfo(
-                Math.Max(0, root.GetProperty("index").GetInt64()),
-                root.GetProperty("ownHash").GetString() ?? "",
-                root.GetProperty("otherHash").GetString() ?? "",
-                root.GetProperty("hasMajority").GetBoolean());
+            QuarantineInfo info = JsonSerializer.Deserialize(DurableFiles.ReadAll(files, Path, MaxLengthBytes), QuarantineJson.Default.QuarantineInfo)
+                ?? Unreadable;
+            return info with { Index = Math.Max(0, info.Index) };
         }
-        catch (Exception failure) when (failure is DataDirectoryException or JsonException or InvalidOperationException or KeyNotFoundException
-            or FormatException)
+        catch (Exception failure) when (failure is DataDirectoryException or JsonException)
         {
-            return new QuarantineInfo(0, "", "", HasMajority: true);
+            return Unreadable;
         }
     }
 
@@ -66,17 +50,11 @@ public sealed class QuarantineMarker
     /// <exception cref="StorageIoException">The marker may not have reached the disk.</exception>
     public void Write(QuarantineInfo info)
     {
-        ArrayBufferWriter<byte> text = new();
-        using (Utf8JsonWriter json = new(text, Layout))
-        {
-            json.WriteStartObject();
-            json.WriteNumber("index", info.Index);
-            json.WriteString("ownHash", _keepsHashes ? info.OwnHash : "");
-            json.WriteString("otherHash", _keepsHashes ? info.OtherHash : "");
-            json.WriteBoolean("hasMajority", info.HasMajority);
-            json.WriteEndObject();
-        }
-
-        DurableFiles.Replace(_files, _directory, Name, text.WrittenSpan);
+        QuarantineInfo kept = keepsHashes ? info : info with { OwnHash = "", OtherHash = "" };
+        DurableFiles.Replace(files, directory, Name, JsonSerializer.SerializeToUtf8Bytes(kept, QuarantineJson.Default.QuarantineInfo));
     }
 }
+
+[JsonSourceGenerationOptions(JsonSerializerDefaults.Strict, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true, NewLine = "\n")]
+[JsonSerializable(typeof(QuarantineInfo))]
+internal sealed partial class QuarantineJson : JsonSerializerContext;

@@ -135,7 +135,11 @@ internal sealed class StatusLogger
             NodeLog.RoleChanged(_log, now.Role, now.Term, now.CommitIndex, now.DurableIndex);
         }
 
-        NoteState(before, now);
+        if (now.Divergence is { } divergence && before.Divergence is null)
+        {
+            NodeLog.Diverged(_log, divergence.Index, divergence.OwnHash, divergence.OtherHash, now.Term, now.AppliedIndex);
+        }
+
         NoteFiles(before, now);
         NoteSmallMembers(before, now);
         if (now.SnapshotIndex != before.SnapshotIndex)
@@ -189,14 +193,6 @@ internal sealed class StatusLogger
         StepDownReason.FilesLost => "its files had vanished",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
     };
-
-    private void NoteState(NodeStatus before, NodeStatus now)
-    {
-        if (now.Divergence is { } divergence && before.Divergence is null)
-        {
-            NodeLog.Diverged(_log, divergence.Index, divergence.OwnHash, divergence.OtherHash, now.Term, now.AppliedIndex);
-        }
-    }
 
     private void NoteFiles(NodeStatus before, NodeStatus now)
     {

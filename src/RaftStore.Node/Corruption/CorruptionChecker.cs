@@ -173,7 +173,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     {
         bool isOver = context.NowMs >= _disputeEndsMs;
         int members = context.Core.Configuration.Members.Count(member => !member.IsReadReplica || member.Id == context.Self);
-        if (context.Divergence is not null || !VotesAt(index).TryDecide(index, members, isOver, out DivergenceReport? verdict))
+        if (context.Divergence is not null || !VotesAt(index).TryDecide(index, members, isOver, out QuarantineInfo? verdict))
         {
             return;
         }

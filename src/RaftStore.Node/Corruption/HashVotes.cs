@@ -20,7 +20,7 @@ internal sealed class HashVotes
     /// <param name="isOver">True if the timeout for responses has passed.</param>
     /// <param name="verdict">Why this node's state is corrupt; null if it is not.</param>
     /// <returns>False if too few hashes have arrived to decide.</returns>
-    public bool TryDecide(long index, int members, bool isOver, out DivergenceReport? verdict)
+    public bool TryDecide(long index, int members, bool isOver, out QuarantineInfo? verdict)
     {
         verdict = null;
         if (Own is not { } own || !IsDisputed)
@@ -40,7 +40,7 @@ internal sealed class HashVotes
         }
 
         string other = isMajority ? groups[0].Key : groups.First(group => group.Key != own).Key;
-        verdict = isMajority && other == own ? null : new DivergenceReport(index, own, other, isMajority);
+        verdict = isMajority && other == own ? null : new QuarantineInfo(index, own, other, isMajority);
         return true;
     }
 }

@@ -23,7 +23,7 @@ internal sealed class QuarantineRecorder : LoopComponent
         if (mark is not null)
         {
             _writeAtMs = Never;
-            context.Divergence = new DivergenceReport(mark.Index, mark.OwnHash, mark.OtherHash, mark.HasMajority);
+            context.Divergence = mark;
             context.Core.ForbidLeading();
         }
     }
@@ -37,7 +37,7 @@ internal sealed class QuarantineRecorder : LoopComponent
         if (_context.Divergence is { } report && _context.NowMs >= _writeAtMs)
         {
             _writeAtMs = Never;
-            _worker.Enqueue(new MarkQuarantineJob(new QuarantineInfo(report.Index, report.OwnHash, report.OtherHash, report.HasMajority)));
+            _worker.Enqueue(new MarkQuarantineJob(report));
         }
     }
 }

@@ -33,7 +33,7 @@ internal sealed class LoopContext
     public CompletionBatch Completions { get; } = new();
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong. A quarantined node serves no data and does not lead.</summary>
-    public DivergenceReport? Divergence { get; set; }
+    public QuarantineInfo? Divergence { get; set; }
 
     /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
     public SnapshotLoadStatus? Loading { get; set; }

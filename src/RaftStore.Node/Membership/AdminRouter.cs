@@ -177,11 +177,11 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
 /// <summary>A local admin request that has not completed. Event loop only.</summary>
 internal sealed class PendingAdminRequest(AdminInput input)
 {
-    public AdminAction Action { get; } = input.Action;
+    public AdminAction Action => input.Action;
 
-    public long DeadlineMs { get; } = input.DeadlineMs;
+    public long DeadlineMs => input.DeadlineMs;
 
-    public TaskCompletionSource<AdminOutcome> Completion { get; } = input.Completion;
+    public TaskCompletionSource<AdminOutcome> Completion => input.Completion;
 
     /// <summary>The affected member, if known.</summary>
     public NodeId Member { get; set; }

@@ -64,7 +64,7 @@ internal sealed class StateFault(SimulatedWorld world)
             return;
         }
 
-        if (replica.Status.Divergence is DivergenceReport report)
+        if (replica.Status.Divergence is QuarantineInfo report)
         {
             bool isWrong = _corruption.IsIn(replica.View);
             world.Coverage.Hit("corrupt state detected", isWrong ? 1 : 0);

@@ -6,6 +6,7 @@ using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.Protocol;
+using RaftStore.Storage;
 
 namespace RaftStore.Node.Tests.Corruption;
 
@@ -64,7 +65,7 @@ public sealed class CorruptionCheckerTests
         cluster.Run(5000);
 
         Assert.All(cluster.Nodes.Where(node => node != wrong), node => Assert.Null(node.Status.Divergence));
-        DivergenceReport report = wrong.Status.Divergence!;
+        QuarantineInfo report = wrong.Status.Divergence!;
         Assert.True(report.HasMajority);
         Assert.NotEqual(report.OwnHash, report.OtherHash);
         Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));

@@ -3,6 +3,7 @@ using RaftStore.Node.Tests.Harness;
 using RaftStore.Node.Tests.Snapshots;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Storage;
 
 namespace RaftStore.Node.Tests.Corruption;
 
@@ -19,7 +20,7 @@ public sealed class QuarantineTests
     public void QuarantinedNode_Restarted_StaysQuarantined()
     {
         TestCluster cluster = Started(out TestNode wrong);
-        DivergenceReport report = wrong.Status.Divergence!;
+        QuarantineInfo report = wrong.Status.Divergence!;
 
         wrong.Kill();
         wrong.Start();
