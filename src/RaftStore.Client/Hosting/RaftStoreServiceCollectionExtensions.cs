@@ -65,7 +65,7 @@ public static class RaftStoreServiceCollectionExtensions
     /// </remarks>
     /// <typeparam name="TService">The service. Do not also register the service with <c>AddHostedService</c>.</typeparam>
     /// <param name="services">The services.</param>
-    /// <param name="name">The election's name. The client's account needs write permission for the key that has the election's name.</param>
+    /// <param name="name">The election's name. The client's account must read and write the key of that name, and write the keys below it.</param>
     /// <param name="configure">Configures the election's TTL, the retry delay, or which client to use.</param>
     /// <exception cref="ArgumentException">The name or an option is invalid, or the name is already used in this application.</exception>
     public static IServiceCollection AddLeaderElectedHostedService<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(

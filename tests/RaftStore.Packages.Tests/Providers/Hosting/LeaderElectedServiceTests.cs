@@ -81,7 +81,7 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
     public async Task Campaign_StoreIsDownAtTheStartAndLater_RunsANewServiceEachTimeItIsBack()
     {
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(1);
-        string restricted = await cluster.RestrictAsync("jobs/", "write");
+        string restricted = await cluster.RestrictAsync("jobs/", "readwrite");
         await cluster.Nodes[0].KillAsync();
         using IHost host = await StartAsync(IdleAsync, TimeSpan.FromSeconds(2), restricted);
         Assert.Empty(_jobs);
