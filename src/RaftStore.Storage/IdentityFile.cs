@@ -1,7 +1,7 @@
-using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage.Files;
 
@@ -23,33 +23,24 @@ internal static class IdentityFile
     private const string ChecksumEnd = "\"\n}\n";
     private const int ChecksumDigits = 8;
 
-    private static readonly JsonWriterOptions Layout = new() { Indented = true, NewLine = "\n" };
-
     internal static byte[] Encode(NodeIdentity identity)
     {
-        ArrayBufferWriter<byte> text = new();
-        using (Utf8JsonWriter json = new(text, Layout))
+        Configuration members = identity.InitialMembers;
+        string state = identity.State == BootstrapPhase.Formed ? "formed" : "forming";
+        IdentityRecord record = new(Format, identity.Cluster.ToString(), identity.Node.Value, identity.Name, state, [.. members.Voters.Select(ToRecord)]);
+        if (identity.Instance != 0)
         {
-            json.WriteStartObject();
-            json.WriteNumber("format", Format);
-            json.WriteString("cluster", identity.Cluster.ToString());
-            json.WriteNumber("node", identity.Node.Value);
-            json.WriteString("name", identity.Name);
-            json.WriteString("state", identity.State == BootstrapPhase.Formed ? "formed" : "forming");
-            Write(json, "founders", identity.InitialMembers.Voters);
-            if (identity.Instance != 0)
+            record = record with
             {
-                Write(json, "learners", identity.InitialMembers.Learners);
-                json.WriteNumber("nextId", identity.InitialMembers.NextId.Value);
-                json.WriteNumber("wantedVoters", identity.InitialMembers.WantedVoters);
-                json.WriteString("instance", Hex(identity.Instance));
-            }
-
-            json.WriteEndObject();
+                Learners = [.. members.Learners.Select(ToRecord)],
+                NextId = members.NextId.Value,
+                WantedVoters = members.WantedVoters,
+                Instance = ToHex(identity.Instance),
+            };
         }
 
         // Cut off the closing "\n}" of the JSON object, so that the checksum can be appended as the last property.
-        ReadOnlySpan<byte> covered = text.WrittenSpan[..^2];
+        byte[] covered = JsonSerializer.SerializeToUtf8Bytes(record, IdentityJson.Default.IdentityRecord)[..^2];
         return [.. covered, .. ChecksumOf(covered)];
     }
 
@@ -85,63 +76,19 @@ internal static class IdentityFile
     private static byte[] ChecksumOf(ReadOnlySpan<byte> covered)
         => Encoding.ASCII.GetBytes(ChecksumStart + Crc32C.Compute(covered).ToString("x8", CultureInfo.InvariantCulture) + ChecksumEnd);
 
-    private static void Write(Utf8JsonWriter json, string name, IEnumerable<Member> members)
+    private static MemberRecord ToRecord(Member member) => new(
+        member.Id.Value, member.Name, member.PeerAddress, member.ClientAddress, ToHex(member.Instance), member.AutoPromote, member.IsSpare,
+        member.Replaces.Value, member.Zone == "" ? null : member.Zone, member.LeaderPriority, member.IsReadReplica);
+
+    private static Member ToMember(MemberRecord record) => new(new NodeId(record.Id), record.Name, record.Peer, record.Client)
     {
-        json.WriteStartArray(name);
-        foreach (Member member in members)
-        {
-            json.WriteStartObject();
-            json.WriteNumber("id", member.Id.Value);
-            json.WriteString("name", member.Name);
-            json.WriteString("peer", member.PeerAddress);
-            json.WriteString("client", member.ClientAddress);
-            if (member.Instance != 0)
-            {
-                json.WriteString("instance", Hex(member.Instance));
-            }
-
-            if (member.AutoPromote)
-            {
-                json.WriteBoolean("promotesItself", true);
-            }
-
-            if (member.IsSpare)
-            {
-                json.WriteBoolean("spare", true);
-            }
-
-            if (!member.Replaces.IsNone)
-            {
-                json.WriteNumber("replaces", member.Replaces.Value);
-            }
-
-            if (member.HasPlacement)
-            {
-                json.WriteString("zone", member.Zone);
-                json.WriteNumber("leaderPriority", member.LeaderPriority);
-                json.WriteBoolean("readReplica", member.IsReadReplica);
-            }
-
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }
-
-    private static Member[] ReadMembers(JsonElement list) => [.. list.EnumerateArray().Select(ReadMember)];
-
-    private static Member ReadMember(JsonElement member)
-        => new(new NodeId(member.GetProperty("id").GetUInt32()), Text(member, "name"), Text(member, "peer"), Text(member, "client"))
-        {
-            Instance = member.TryGetProperty("instance", out JsonElement instance) ? Hex(instance) : 0,
-            AutoPromote = member.TryGetProperty("promotesItself", out JsonElement promotes) && promotes.GetBoolean(),
-            IsSpare = member.TryGetProperty("spare", out JsonElement spare) && spare.GetBoolean(),
-            Replaces = member.TryGetProperty("replaces", out JsonElement replaced) ? new NodeId(replaced.GetUInt32()) : NodeId.None,
-            Placement = new Placement(
-                member.TryGetProperty("zone", out _) ? Text(member, "zone") : "",
-                member.TryGetProperty("leaderPriority", out JsonElement priority) ? priority.GetInt32() : 0),
-            IsReadReplica = member.TryGetProperty("readReplica", out JsonElement replica) && replica.GetBoolean(),
-        };
+        Instance = FromHex(record.Instance),
+        AutoPromote = record.PromotesItself,
+        IsSpare = record.Spare,
+        Replaces = new NodeId(record.Replaces),
+        Placement = new Placement(record.Zone ?? "", record.LeaderPriority),
+        IsReadReplica = record.ReadReplica,
+    };
 
     private static NodeIdentity Read(string path, JsonElement root)
     {
@@ -153,33 +100,39 @@ internal static class IdentityFile
                 + $"newer one");
         }
 
-        string state = Text(root, "state");
-        bool hasJoined = root.TryGetProperty("instance", out JsonElement instance);
-        Configuration members = new(
-            ReadMembers(root.GetProperty("founders")),
-            [],
-            hasJoined ? ReadMembers(root.GetProperty("learners")) : [],
-            hasJoined ? new NodeId(root.GetProperty("nextId").GetUInt32()) : NodeId.None,
-            root.TryGetProperty("wantedVoters", out JsonElement wanted) ? wanted.GetInt32() : null);
-        return new NodeIdentity(
-            new ClusterId(Hex(root.GetProperty("cluster"))),
-            new NodeId(root.GetProperty("node").GetUInt32()),
-            Text(root, "name"),
-            state switch
-            {
-                "formed" => BootstrapPhase.Formed,
-                "forming" => BootstrapPhase.Forming,
-                _ => throw new FormatException($"state is '{state}'"),
-            },
-            members)
+        IdentityRecord record = root.Deserialize(IdentityJson.Default.IdentityRecord)!;
+        BootstrapPhase phase = record.State switch
         {
-            Instance = hasJoined ? Hex(instance) : 0,
+            "formed" => BootstrapPhase.Formed,
+            "forming" => BootstrapPhase.Forming,
+            _ => throw new FormatException($"state is '{record.State}'"),
+        };
+        Configuration members = new(
+            [.. record.Founders.Select(ToMember)], [], [.. record.Learners?.Select(ToMember) ?? []], new NodeId(record.NextId), record.WantedVoters);
+        return new NodeIdentity(new ClusterId(FromHex(record.Cluster)), new NodeId(record.Node), record.Name, phase, members)
+        {
+            Instance = FromHex(record.Instance),
         };
     }
 
-    private static string Hex(ulong number) => number.ToString("x16", CultureInfo.InvariantCulture);
+    private static string? ToHex(ulong number) => number == 0 ? null : number.ToString("x16", CultureInfo.InvariantCulture);
 
-    private static ulong Hex(JsonElement text) => ulong.Parse(text.GetString() ?? "", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
-
-    private static string Text(JsonElement element, string name) => element.GetProperty(name).GetString() ?? throw new FormatException($"'{name}' is null");
+    private static ulong FromHex(string? text) => ulong.Parse(text ?? "0", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 }
+
+/// <summary>The fields of <c>identity.json</c>. Only a node that has joined later has the optional ones.</summary>
+internal sealed record IdentityRecord(
+    int Format, string Cluster, uint Node, string Name, string State, MemberRecord[] Founders,
+    MemberRecord[]? Learners = null, uint NextId = 0, int? WantedVoters = null, string? Instance = null);
+
+/// <summary>A member in <c>identity.json</c>. It is a struct, so that the serializer refuses a null in a list.</summary>
+[method: JsonConstructor]
+internal readonly record struct MemberRecord(
+    uint Id, string Name, string Peer, string Client, string? Instance = null, bool PromotesItself = false, bool Spare = false, uint Replaces = 0,
+    string? Zone = null, int LeaderPriority = 0, bool ReadReplica = false);
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault, WriteIndented = true,
+    NewLine = "\n", RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(IdentityRecord))]
+internal sealed partial class IdentityJson : JsonSerializerContext;
