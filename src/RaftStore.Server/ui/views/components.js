@@ -25,6 +25,14 @@ export const Failure = ({ error }) => error && html`
 export const Loaded = ({ result: { data, error }, children }) => error ? html`<${Empty}>${error.message}<//>`
   : data ? children(data) : html`<${Empty}>Loading…<//>`;
 
+/** Moves between the pages of a list. `cursors` lead to the current page, and `next` to the one after it. */
+export const Pager = ({ cursors, next, onChange, what }) => (next || cursors.length > 0) && html`
+  <div class="actions">
+    <button disabled=${cursors.length === 0} onClick=${() => onChange(cursors.slice(0, -1))}>Previous${what}</button>
+    <button disabled=${!next || next === cursors.at(-1)} onClick=${() => onChange([...cursors, next])}>Next${what}</button>
+    <span class="muted">Page ${cursors.length + 1}</span>
+  </div>`;
+
 /** A column whose name begins with # holds numbers. Each row is a list of cells. */
 export function Table({ columns, rows, empty }) {
   const classes = columns.map(name => name.startsWith('#') ? 'number' : null);

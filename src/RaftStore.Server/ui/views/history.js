@@ -5,7 +5,7 @@ import { fromBase64, showKey, showName, toBase64Url } from '../lib/bytes.js';
 import { ago, time as localTime } from '../lib/format.js';
 import { findRevision } from '../lib/history.js';
 import { link, useAction, usePoll } from '../lib/hooks.js';
-import { Badge, Failure, Loaded } from './components.js';
+import { Badge, Failure, Loaded, Pager } from './components.js';
 import { keyLink } from './usage.js';
 import { Diff, Value } from './value.js';
 
@@ -79,11 +79,6 @@ export function Differences({ prefix, from, to, isRevert }) {
   return html`
     <${Loaded} result=${result}>${({ changes, cursor, number }) => html`
       ${changes.length > 0 ? html`<ol class="differences" key=${number}>${changes.map(difference)}</ol>` : html`<p class="muted">The values are the same.</p>`}
-      ${(cursor || cursors.length > 0) && html`
-        <div class="actions">
-          <button disabled=${cursors.length === 0} onClick=${() => setCursors(cursors.slice(0, -1))}>Previous keys</button>
-          <button disabled=${!cursor || cursor === cursors.at(-1)} onClick=${() => setCursors([...cursors, cursor])}>Next keys</button>
-          <span class="muted">Page ${number}</span>
-        </div>`}`}
+      <${Pager} cursors=${cursors} next=${cursor} onChange=${setCursors} what=" keys" />`}
     <//>`;
 }

@@ -4,7 +4,7 @@ import { read, watch } from '../lib/api.js';
 import { parseKey, showKey, toBase64Url } from '../lib/bytes.js';
 import { count, number, size, time } from '../lib/format.js';
 import { link, repeat, usePoll, useTask } from '../lib/hooks.js';
-import { Badge, Card, Empty, Failure, Loaded, Table } from './components.js';
+import { Badge, Card, Empty, Failure, Loaded, Pager, Table } from './components.js';
 import { MomentForm } from './history.js';
 import { Key } from './key.js';
 import { keyLink } from './usage.js';
@@ -128,12 +128,7 @@ function Level({ prefix, at, selected, changes }) {
       <${Loaded} result=${result}>${({ entries, cursor }) => html`
         ${entries.length > 0 ? html`<ul class="entries">${entries.map(entry)}</ul>`
           : html`<p class="muted">${prefix ? 'No key begins with this.' : 'There are no keys.'}</p>`}
-        ${(cursor || cursors.length > 0) && html`
-          <div class="actions">
-            <button disabled=${cursors.length === 0} onClick=${() => setCursors(cursors.slice(0, -1))}>Previous</button>
-            <button disabled=${!cursor || cursor === cursors.at(-1)} onClick=${() => setCursors([...cursors, cursor])}>Next</button>
-            <span class="muted">Page ${cursors.length + 1}</span>
-          </div>`}`}
+        <${Pager} cursors=${cursors} next=${cursor} onChange=${setCursors} />`}
       <//>`}`;
 }
 
