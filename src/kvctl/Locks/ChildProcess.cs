@@ -99,8 +99,9 @@ internal static partial class ChildProcess
         }
     }
 
+    /// <summary>Its result is ignored: the child may have just ended, and is killed after the grace period anyway.</summary>
     [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial int Signal(int processId, int signal);
+    private static partial void Signal(int processId, int signal);
 
     [LibraryImport("libc", EntryPoint = "signal")]
     private static partial nint SetHandler(int signal, nint handler);

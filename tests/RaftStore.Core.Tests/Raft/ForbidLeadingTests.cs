@@ -1,6 +1,5 @@
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Tests.Cluster;
-using static RaftStore.Raft.Tests.Cluster.Driver;
 
 namespace RaftStore.Raft.Tests;
 

@@ -61,7 +61,7 @@ public sealed class FromEtcdGuideTests(ITestOutputHelper output)
 
         await FollowAsync($"{AddRoot}\n{before}{steps}{after}", keys: 100_000);
 
-        double[] seconds = [.. File.ReadLines(timesPath).Select(line => long.Parse(line, CultureInfo.InvariantCulture) / 1000.0)];
+        double[] seconds = [.. (await File.ReadAllLinesAsync(timesPath)).Select(line => long.Parse(line, CultureInfo.InvariantCulture) / 1000.0)];
         for (int step = 1; step < seconds.Length; step++)
         {
             output.WriteLine($"step {step}: {seconds[step] - seconds[step - 1]:0.0} s");

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Contracts;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Health;

@@ -89,7 +89,7 @@ internal sealed class QuarantineOperator(SimulatedWorld world)
 
     // Too few machines are left to replace one. A real operator would recover a new cluster from the best directory, but a run checks only one cluster. So
     // that the run can go on, the simulator deletes that directory's marker instead.
-    private void Release(SimulatedMachine machine)
+    private static void Release(SimulatedMachine machine)
     {
         machine.Kill("too many machines are quarantined");
         machine.Disk.ProcessKilled();
