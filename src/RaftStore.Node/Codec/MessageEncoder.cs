@@ -149,6 +149,7 @@ internal static class MessageEncoder
         MaxRulesVersion = (int)response.MaxRulesVersion,
         MemoryQuotaBytes = response.MemoryQuotaBytes,
         DiskQuotaBytes = response.DiskQuotaBytes,
+        NeedsSnapshotAfter = response.NeedsSnapshotAfter,
         UsedBytes = response.UsedBytes,
         IsLeader = response.View is not null,
         CommitIndex = response.View?.CommitIndex ?? 0,

@@ -48,6 +48,12 @@ internal sealed class MemberPoller(LoopContext context, PeerRpc rpc, Func<Cluste
 
     public override void Submit()
     {
+        // A leader that cannot commit starts no job, but a voter may be waiting for its snapshot.
+        if (!context.Core.HasCapacityOnMajority)
+        {
+            Start();
+        }
+
         if (!IsRunning || context.NowMs < _nextRoundMs)
         {
             return;

@@ -47,6 +47,10 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(7)]
     public long DiskQuotaBytes { get; init; }
 
+    /// <inheritdoc cref="ClusterStatusResponse.NeedsSnapshotAfter"/>
+    [ProtoMember(8)]
+    public long NeedsSnapshotAfter { get; init; }
+
     /// <summary>The size of the sender's keys, history and tables, in bytes; 0 while it has no state.</summary>
     [ProtoMember(9)]
     public long UsedBytes { get; init; }

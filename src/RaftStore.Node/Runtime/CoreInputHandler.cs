@@ -13,13 +13,6 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     /// must keep accepting entries, or it could stall forever.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
-    /// <summary>A quarantined node takes no snapshot, so it cannot shorten its log. Once a snapshot is overdue, it reports its log as full, and a leader that
-    /// needs this node refuses puts.</summary>
-    private bool IsQuarantinedLogFull => context.Divergence is not null && snapshots.IsLogLong(2);
-
-    /// <summary>The space between full and this limit is for the entries that such a leader still needs, such as a change of members.</summary>
-    private bool IsQuarantinedLogAtLimit => context.Divergence is not null && snapshots.IsLogLong(3);
-
     public override long DueMs => _core.UnappliedBytes > 0 ? NextTick : _core.DueMs;
 
     public override void Register(InputRouter inputs)
@@ -39,7 +32,12 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     public override void Tick()
     {
         log.RefreshSpace();
-        _core.Capacity = new Capacity(log.HasSpace && !IsQuarantinedLogFull, !context.IsLowOnMemory);
+
+        // A quarantined node takes no snapshot, so it cannot shorten its log. Once a snapshot is overdue, it reports its log as full, and a leader that needs
+        // this node refuses puts. The space between full and the limit is for the entries that such a leader still needs, such as a change of members.
+        bool isOverdue = context.Divergence is not null && snapshots.IsLogLong(2);
+        context.IsLogAtLimit = isOverdue && snapshots.IsLogLong(3);
+        _core.Capacity = new Capacity(log.HasSpace && !isOverdue, !context.IsLowOnMemory);
         _core.Tick(context.NowMs);
     }
 
@@ -51,7 +49,7 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
             return;
         }
 
-        int count = HasTooMuchToApply || IsQuarantinedLogAtLimit ? 0 : log.CountThatFits(append.Batches);
+        int count = HasTooMuchToApply || context.IsLogAtLimit ? 0 : log.CountThatFits(append.Batches);
         if (count == 0)
         {
             // Drop the new entries, because the log is full or too many entries are waiting to be applied. The remaining disk space is reserved for recording

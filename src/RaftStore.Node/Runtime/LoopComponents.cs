@@ -44,7 +44,7 @@ internal sealed class LoopComponents
         AdminExecutor admin = new(context, _rpc);
         ClusterStatusHandler status = new(context, _rpc, Applier);
         MemberPoller poller = new(context, _rpc, status.Report);
-        poller.Reported += dispatcher.ShrinkReadReplica;
+        poller.Reported += dispatcher.Unblock;
         QuotaUpdater quota = new(context, poller, CreateProposer(), Applier);
         context.Core.CanHoldStore = quota.CanHoldStore;
         LeaseRenewals renewals = new(context, CreateProposer(), Applier);

@@ -33,18 +33,24 @@ internal sealed class SnapshotDispatcher(
     /// <summary>Sends a snapshot to a follower that needs entries that are no longer on disk.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
 
-    /// <summary>Sends the present state to a read replica that is out of memory, if that state fits. Such a replica gets no entries, so it would never reach
-    /// those that delete its data.</summary>
-    public void ShrinkReadReplica(ClusterStatusResponse report)
+    /// <summary>Sends a snapshot to a member that takes no entries, and so would never catch up. That is a quarantined member whose log is at its limit, or a
+    /// read replica that is out of memory, if the present state fits.</summary>
+    public void Unblock(ClusterStatusResponse report)
     {
-        if (!context.Core.Configuration.IsReadReplica(report.From) || retention.InTransfer.ContainsKey(report.From))
+        if (retention.InTransfer.ContainsKey(report.From))
         {
+            return;
+        }
+
+        if (report.NeedsSnapshotAfter > 0 && report.NeedsSnapshotAfter < applier.Last.Index)
+        {
+            Send(report.From, report.NeedsSnapshotAfter + 1);
             return;
         }
 
         // The state must also be smaller than the replica's own. Otherwise a replica that lacks memory for another reason would get snapshots without end.
         long fittingBytes = Math.Min(report.MemoryQuotaBytes, report.UsedBytes) / 8 * 7;
-        if (applier.Store?.Current.UsedBytes < fittingBytes && scheduler.CanProvideCurrent)
+        if (context.Core.Configuration.IsReadReplica(report.From) && applier.Store?.Current.UsedBytes < fittingBytes && scheduler.CanProvideCurrent)
         {
             Send(report.From, applier.Last.Index);
         }

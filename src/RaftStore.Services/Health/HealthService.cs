@@ -60,7 +60,8 @@ internal sealed class HealthService(
     public IReadOnlyList<HealthCheck> Checks => field ??=
     [
         new("data_corruption", OutOfService, FindCorruption, "Keep its data directory, report this, and replace it with kvctl member replace. "
-            + "If no member can lead, use raftstore recover. See 'A node whose state differs' in docs/troubleshooting.md."),
+            + "A read replica needs only an empty directory. If no member can lead, use raftstore recover. "
+            + "See 'A node whose state differs' in docs/troubleshooting.md."),
         new(SerializableRead, OutOfService, FindMissingState, "If this lasts, read its log."),
         new("files", OutOfService, FindLostFiles, "Do not stop the node. If it cannot write its files again, save its state with kvctl snapshot save "
             + $"rescue.snap --consistency stale --endpoints {settings.Advertise}. See 'Files have vanished' in docs/troubleshooting.md."),

@@ -125,6 +125,29 @@ public sealed class QuarantineTests
         cluster.Commit(leader, "k", "again");
     }
 
+    // Defect: the others had committed without it until its log was at the limit. Then nothing could commit any more, not even a change of members.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void QuarantinedNode_NeededOnlyAfterItsLogReachedTheLimit_CatchesUpFromASnapshot(bool losesLeader)
+    {
+        TestCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
+        for (int i = 0; i < ManyWrites; i++)
+        {
+            cluster.Commit(cluster.Leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes));
+        }
+
+        cluster.Run(1000);
+        TestNode dead = losesLeader ? cluster.Leader : cluster.Followers.Single(node => node != wrong);
+
+        dead.Kill();
+        cluster.Run(10_000);
+
+        cluster.Commit(cluster.Leader, "k", "again");
+        Assert.Equal(RefusalReason.None, cluster.Await(cluster.Read(cluster.Leader)));
+        Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));
+    }
+
     /// <summary>A cluster with some data and one quarantined follower.</summary>
     private static TestCluster Started(out TestNode wrong, long keptBytes = 0)
     {
