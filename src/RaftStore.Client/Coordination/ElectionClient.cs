@@ -62,7 +62,7 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
         PutResult put = await client.PutAsync(name, value, options, caller).ConfigureAwait(false);
         if (!put.Applied)
         {
-            string detail = $"The key '{name}' holds other data, which the election would delete. Choose another name, or delete the key.";
+            string detail = $"The key '{name}' holds other data, or the value of a leader that was removed by hand. Choose another name, or delete the key.";
             throw new RaftStoreException(RaftStoreErrorCode.ConditionFailed, WriteOutcome.NotApplied, detail) { Status = 412, Detail = detail };
         }
     }

@@ -15,6 +15,7 @@ internal static partial class ChildProcess
     private const int ExecuteAccess = 1;
     private const int BrokenPipeSignal = 13;
     private const int TerminateSignal = 15;
+    private const int StopSignal = 19;
     private const nint IgnoreHandler = 1;
 
     /// <summary>SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM. By default they would end only kvctl, and the child would run on without the lock.</summary>
@@ -24,7 +25,7 @@ internal static partial class ChildProcess
     private static readonly TimeSpan InterruptGracePeriod = TimeSpan.FromSeconds(25);
 
     /// <summary>Starts a program, and waits until it has ended.</summary>
-    /// <param name="interrupted">Cancelled by Ctrl-C, which the terminal sends to the child too, or by SIGTERM, which is passed on.</param>
+    /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM. The child and its descendants get both, the first from the terminal.</param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
     /// <returns>The exit code; null if the program was killed because the lock was lost.</returns>
     /// <exception cref="Win32Exception">The program cannot be run.</exception>
@@ -36,13 +37,14 @@ internal static partial class ChildProcess
         {
             using Process process = Start(start);
             int id = process.Id;
-            using var forwarding = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Signal(id, TerminateSignal));
+            using var forwarding = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => SignalTree(id, TerminateSignal));
             using var end = CancellationTokenSource.CreateLinkedTokenSource(lost);
             using CancellationTokenRegistration grace = interrupted.Register(() => end.CancelAfter(InterruptGracePeriod));
             await process.WaitForExitAsync(end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!process.HasExited)
             {
-                // A SIGTERM first would end a shell, and its children could then no longer be found.
+                // Kill reads all of /proc for each descendant, which can take seconds. None may work meanwhile, beside the lock's next holder.
+                SignalTree(id, StopSignal);
                 process.Kill(entireProcessTree: true);
                 await process.WaitForExitAsync(CancellationToken.None);
             }
@@ -52,6 +54,36 @@ internal static partial class ChildProcess
         finally
         {
             survived.ForEach(registration => registration.Dispose());
+        }
+    }
+
+    /// <summary>Signals a process, and on Linux its present descendants too. They are found first, because a shell that ends would orphan them.</summary>
+    private static void SignalTree(int root, int signal)
+    {
+        string[] directories = OperatingSystem.IsLinux() ? Directory.GetDirectories("/proc") : [];
+        ILookup<string?, string> children = directories.ToLookup(ReadParentId);
+        Queue<int> left = new([root]);
+        while (left.TryDequeue(out int id))
+        {
+            Signal(id, signal);
+            foreach (string child in children[$"{id}"])
+            {
+                left.Enqueue(int.Parse(Path.GetFileName(child)));
+            }
+        }
+    }
+
+    /// <returns>Null if the directory is not that of a process, or if the process has ended.</returns>
+    private static string? ReadParentId(string directory)
+    {
+        try
+        {
+            // The file begins with: PID (NAME) STATE PARENT.
+            return File.ReadAllText($"{directory}/stat").Split(')')[^1].Split(' ').ElementAtOrDefault(2);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
         }
     }
 
@@ -99,7 +131,7 @@ internal static partial class ChildProcess
         }
     }
 
-    /// <summary>Its result is ignored: the child may have just ended, and is killed after the grace period anyway.</summary>
+    /// <summary>Its result is ignored, because the process may have just ended.</summary>
     [LibraryImport("libc", EntryPoint = "kill")]
     private static partial void Signal(int processId, int signal);
 

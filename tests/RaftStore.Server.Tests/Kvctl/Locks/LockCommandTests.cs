@@ -175,6 +175,24 @@ public sealed class LockCommandTests
         Assert.Equal((7, "DELETE"), (code, server.Requests[^1].Method));
     }
 
+    // Defect: only the shell ended, and its job ran on without the lock.
+    [Fact]
+    public async Task Lock_TerminatedWhileAShellWaitsForItsJob_EndsThatJobToo()
+    {
+        using var server = new ScriptedServer(Granted);
+        using TempDirectory directory = new();
+        string pipe = directory.PathOf("pipe");
+        await ProgramResult.RunAsync(new ProcessStartInfo("mkfifo", [pipe]));
+        string script = $"exec >{pipe} 2>&1; sh -c \"kill -TERM $PPID; exec sleep 600\"; true";
+        Task<string> output = Task.Run(() => File.ReadAllText(pipe));
+
+        (int code, _) = await ServerProcess.KvctlAsync("--endpoints", server.Endpoint.ToString(), "lock", "job", "--ttl", "1h", "--", "sh", "-c", script);
+
+        // The output ends when the last process that has it is gone.
+        Assert.Equal(143, code);
+        Assert.Empty(await output.WaitAsync(Eventually.Deadline));
+    }
+
     [Fact]
     public async Task Lock_RemovedSinceTheLastRenewal_ExitsWith1()
     {
