@@ -119,9 +119,10 @@ internal static class DelCommand
 
             session.Note($"warning: this deletion is too large to be undone, except from a backup. {preview.Obstacle}");
         }
-        catch (RaftStoreException refused) when (refused.Status == 403)
+        catch (RaftStoreException failure) when (failure.Status is 403 or 404 or 410 or 429 or 504 || failure.Code == RaftStoreErrorCode.Timeout)
         {
-            session.Note("warning: you may not read the whole prefix, so kvctl cannot tell whether this deletion could be undone");
+            // A deletion must work in a store that is too busy for a long read, and for an account that may only write.
+            session.Note($"warning: kvctl cannot tell whether this deletion could be undone. {failure.Detail}");
         }
 
         return null;

@@ -173,11 +173,15 @@ public sealed class DataCommandTests
         Assert.Equal((1, "", "kvctl: there was nothing to delete"), (gone.Code, gone.Text, gone.Error.TrimEnd()));
     }
 
-    [Fact]
-    public async Task Del_PrefixThatTheAccountMayOnlyWrite_WarnsAndPromisesNoUndo()
+    // Defect: in a busy store, the preview's revision was compacted, and the prefix could not be deleted at all.
+    [Theory]
+    [InlineData(403, "forbidden")]
+    [InlineData(404, "not-found")]
+    [InlineData(410, "compacted")]
+    public async Task Del_PrefixThatCannotBePreviewed_WarnsAndPromisesNoUndo(int status, string type)
     {
         using var server = new ScriptedServer(
-            request => request.Method == "GET" ? Reply.Problem(403, "forbidden", null) : Reply.Json(200, """{"revision":8,"deleted":2}"""));
+            request => request.Method == "GET" ? Reply.Problem(status, type, null) : Reply.Json(200, """{"revision":8,"deleted":2}"""));
 
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/");
 
