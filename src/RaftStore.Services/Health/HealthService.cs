@@ -115,21 +115,29 @@ internal sealed class HealthService(
                 $"Raise its {limit} to 65536, and restart it."),
             new("limits", Warning, () => FindGreedyClient(status),
                 "Other clients still get their share. Make that client send fewer requests at once, or see docs/overload.md."),
-            Advise("limits", IsStoreFilling(), "The store uses 80 % of its quota, or more", MakeSpace),
-            Advise("limits", node.View?.Table<QuotasView>().All.Any(IsNearlyFull) == true, "A prefix is at or near its quota",
-                "See kvctl quota list. Delete keys under the prefix, or raise its quota with kvctl quota set."),
             Advise("memory", status.HasMemory == true && memory.UsedBytes >= memory.LimitBytes * HighMemoryUse,
                 $"The node uses {memory.UsedBytes >> 20} MiB of its memory budget of {memory.LimitBytes >> 20}", FreeMemory),
             Advise("memory", node.IsReadReplica && memory.MaxQuotaBytes < status.Quota?.LimitBytes * HighUse,
                 "The read replica has too little memory for the quota. It stops serving if the store outgrows it",
                 "Restart it with as much --max-memory as the voters have."),
             new("certificates", Warning, () => FindPlaintext(status), "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/tls.md."),
+        ];
+        HealthCheck[] restricted =
+        [
+            Advise("limits", IsStoreFilling(), "The store uses 80 % of its quota, or more", MakeSpace),
+            Advise("limits", node.View?.Table<QuotasView>().All.Any(IsNearlyFull) == true, "A prefix is at or near its quota",
+                "See kvctl quota list. Delete keys under the prefix, or raise its quota with kvctl quota set."),
             Advise("backups", backups is null, "Automatic backups are off",
                 "Start every member with the same --backup-to. Replication does not protect against a mistaken delete."),
             Advise("backups", status.Role == "leader" && backups is { LastSuccess: null }, "No backup has succeeded yet",
                 "Look for the reason in its log. Meanwhile, run kvctl snapshot save."),
         ];
-        return Run(rows, showsDetails);
+        if (!showsDetails)
+        {
+            restricted = [Advise("permissions", node.View is not null, "Quotas and backups were not checked", "Use an account with the permission metrics.")];
+        }
+
+        return Run([.. rows, .. restricted], showsDetails);
 
         static HealthCheck Advise(string name, bool applies, string text, string remedy) => new(name, Warning, () => applies ? new(text) : null, remedy);
     }

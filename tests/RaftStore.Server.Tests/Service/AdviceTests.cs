@@ -74,6 +74,17 @@ public sealed class AdviceTests
     }
 
     [Fact]
+    public async Task Advice_CallerWithoutThePermissionMetrics_SaysOnlyThatQuotasAndBackupsAreHidden()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        await KvctlAsync(server, "quota", "set", "tenant/", "--keys", "0");
+
+        HealthProblem advice = Assert.Single(server.Service<HealthService>().FindAdvice(Calm, showsDetails: false));
+
+        Assert.Equal(("permissions", "Quotas and backups were not checked."), (advice.Check, advice.Message));
+    }
+
+    [Fact]
     public async Task Advice_NetworkAddressWithoutACertificate_IsToSetUpTls()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("advertise", "http://db.invalid:7400"));
