@@ -12,7 +12,7 @@ public enum RulesVersion
     /// <summary>The version of 1.0.0-rc.1. Every later build restores its snapshot files, but no node runs under these rules.</summary>
     OldestRestorable = 16,
 
-    /// <summary>The oldest version that this build runs. Data directories and archived changes of older versions are refused.</summary>
+    /// <summary>The oldest version that this build runs. Data directories of older versions are refused.</summary>
     Oldest = 17,
 
     /// <summary>The newest version that this build supports.</summary>

@@ -32,7 +32,7 @@ public sealed class ChangeArchiveReader
             throw Invalid($"The file is not a list of changes.");
         }
 
-        RulesVersionTable.CheckFormat(format, RulesVersion.Oldest);
+        RulesVersionTable.CheckFormat(format, RulesVersion.OldestRestorable);
         Header = new ChangeArchiveHeader(head.FieldAt(2), head.FieldAt(3), head.FieldAt(4),
             head.FieldAt(5), head.FieldAt(6), head.FieldAt(7));
         if (Header is not { AfterRevision: > 0, Revision: < 1L << 53, Changes: >= 0 } || Header.Revision < Header.AfterRevision)

@@ -6,7 +6,7 @@ using RaftStore.Kv;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Every build must restore the snapshot files of 1.0.0-rc.1, and refuse its other data untouched (docs/upgrades.md).</summary>
+/// <summary>Every build must restore the snapshot files of 1.0.0-rc.1, and refuse its directories untouched (docs/upgrades.md).</summary>
 /// <remarks>The archive is what <c>scripts/golden.sh</c> recorded for that version. The files beside it come from a node with those rules that ran on the
 /// archive's directory: its snapshot for <c>etcdctl</c>, and its responses. Never record them again.</remarks>
 public sealed class ReleaseCandidateDataTests : IDisposable
@@ -24,14 +24,21 @@ public sealed class ReleaseCandidateDataTests : IDisposable
 
     public void Dispose() => _cluster.Dispose();
 
+    // Only the snapshot files are a promise. But "backup list" calls the target restorable, so it must change if the restore ever stops reading it.
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task SnapshotFile_Restored_HasItsKeysLeasesAccessAndQuotas(bool isFormatOfEtcd)
+    [InlineData("kvctl's file")]
+    [InlineData("etcdctl's file")]
+    [InlineData("backup target")]
+    public async Task SnapshotFile_Restored_HasItsKeysLeasesAccessAndQuotas(string source)
     {
-        string file = isFormatOfEtcd ? Path.Combine(Folder, "etcd.db.gz") : Path.Combine(_recorded, "backup.snap");
+        string[] restore = source switch
+        {
+            "kvctl's file" => ["snapshot", "restore", Path.Combine(_recorded, "backup.snap")],
+            "etcdctl's file" => ["snapshot", "restore", Path.Combine(Folder, "etcd.db.gz")],
+            _ => ["backup", "restore", Path.Combine(_recorded, "target"), "--key-file", KeyFile],
+        };
 
-        (int code, string output) = await InProcessKvctl.RunAsync("snapshot", "restore", file, "--data", Node.DataPath, "--peer", Node.PeerAddress);
+        (int code, string output) = await InProcessKvctl.RunAsync([.. restore, "--data", Node.DataPath, "--peer", Node.PeerAddress]);
 
         Assert.True(code == 0, output);
         using IRunningProgram process = Launchers.Any.Start(["--data", Node.DataPath, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress]);
@@ -42,7 +49,12 @@ public sealed class ReleaseCandidateDataTests : IDisposable
         AssertSame(GoldenData.Read(Folder, "tokens.json"), await GetAsync(root, "/v1/auth/tokens"));
         AssertSame(GoldenData.Read(Folder, "quotas.json"), (await GetAsync(root, "/v1/quotas"))["quotas"]);
         AssertSame(GoldenData.Read(Folder, "settings.json"), await GetAsync(root, "/v1/cluster/settings"));
-        Assert.Equal(Leases(GoldenData.Read(Folder, "leases.json")), Leases((await GetAsync(root, "/v1/leases"))["leases"]!));
+        if (source != "backup target")
+        {
+            // Archived changes hold only the leases of their keys.
+            Assert.Equal(Leases(GoldenData.Read(Folder, "leases.json")), Leases((await GetAsync(root, "/v1/leases"))["leases"]!));
+        }
+
         Assert.Equal((int)RulesVersion.Latest, (int)(await GetAsync(root, "/v1/status"))["rulesVersion"]!);
 
         using HttpClient ada = ClientOf("ada");
@@ -60,17 +72,6 @@ public sealed class ReleaseCandidateDataTests : IDisposable
 
         await GoldenData.AssertRefusedUntouchedAsync(data, start, "kvctl snapshot save");
         await GoldenData.AssertRefusedUntouchedAsync(data, recover, "kvctl snapshot save");
-    }
-
-    [Fact]
-    public async Task BackupTarget_Restored_IsRefusedInsteadOfLosingItsChanges()
-    {
-        (int code, string output) = await InProcessKvctl.RunAsync(
-            "backup", "restore", Path.Combine(_recorded, "target"), "--key-file", KeyFile, "--data", Node.DataPath);
-
-        Assert.Equal(6, code);
-        Assert.Contains("An older version of RaftStore wrote this data", output);
-        Assert.False(File.Exists(Path.Combine(Node.DataPath, "identity.json")));
     }
 
     private static void AssertSame(JsonNode? expected, JsonNode? actual) => Assert.True(JsonNode.DeepEquals(expected, actual), actual?.ToJsonString());

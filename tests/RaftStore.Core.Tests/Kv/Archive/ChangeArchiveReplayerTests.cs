@@ -65,7 +65,7 @@ public sealed class ChangeArchiveReplayerTests
     }
 
     [Theory]
-    [InlineData(RulesVersion.Oldest - 1, "An older version")]
+    [InlineData(RulesVersion.OldestRestorable - 1, "An older version")]
     [InlineData(RulesVersion.Latest + 1, "Use a newer version")]
     public void Read_OfUnsupportedRules_IsRefused(RulesVersion rules, string advice)
     {
