@@ -28,6 +28,7 @@ internal static class ParseErrors
         ["-w"] = "-o",
         ["--write-out"] = "-o",
         ["lease timetolive"] = "get",
+        ["member repair"] = "replace",
         ["snapshot status"] = "inspect",
         ["snapshot verify"] = "inspect",
         ["user passwd"] = "password",
@@ -134,6 +135,7 @@ internal static class ParseErrors
         ("settings", _) when word.Contains('=') => $"to change a setting, use kvctl settings set {word}",
         ("settings", _) => $"unknown command '{word}'; kvctl settings shows them all, kvctl settings set NAME=VALUE changes one",
         ("chaos", "kill" or "pause") => $"to {word} a node, use scripts/cluster.sh {word} NODE",
+        (_, "mirror" or "make-mirror") => "for a standby, see docs/standby.md. For a live copy of keys, use etcdctl make-mirror",
         (_, "defrag" or "defragment") => "no defrag is needed: the nodes give back free memory and disk space by themselves",
         _ => $"unknown command '{word}'" + Suggest(word, parent.Subcommands.Select(known => known.Name), parent.Name),
     };

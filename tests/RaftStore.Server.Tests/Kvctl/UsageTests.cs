@@ -29,6 +29,8 @@ public sealed class UsageTests
     [InlineData("member ad", "did you mean add?")]
     [InlineData("endpoint status", "unknown command 'endpoint'; did you mean status?")]
     [InlineData("snapshot status x", "did you mean inspect?")]
+    [InlineData("member repair n3", "did you mean replace?")]
+    [InlineData("mirror", "see docs/standby.md")]
     [InlineData("version", "did you mean --version?")]
     [InlineData("settings quotaBytes=1GiB", "use kvctl settings set quotaBytes=1GiB")]
     [InlineData("member add n4", "--peer is missing")]
