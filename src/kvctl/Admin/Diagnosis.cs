@@ -20,9 +20,6 @@ internal static class Diagnosis
 
     private const string CheckPeerNetwork = "Check the network between the peer addresses (kvctl member list), the peer certificates, and the nodes' logs.";
 
-    private const string CheckLargePackets =
-        "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST).";
-
     /// <summary>NTP keeps clocks within milliseconds, so a clock that is off by this much is not synchronized.</summary>
     private static readonly TimeSpan MaxClockOffset = TimeSpan.FromSeconds(1);
 
@@ -219,7 +216,9 @@ internal static class Diagnosis
             { Member.Healthy: false } when hasLeader => Error(
                 $"{name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
             { Member.Stalled: true } => Error(
-                $"{name} responds to the leader's heartbeats, but stores none of its entries.", CheckLargePackets, name),
+                $"{name} responds to the leader's heartbeats, but stores none of its entries.",
+                "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST).",
+                name),
             _ when hasLeader && row.LagBehind(view.CommitIndex) is > MaxLag and long lag => Warning(
                 $"{name} is {lag} entries behind.", "Watch kvctl top. If the lag does not shrink, check the member's disk and network.", name),
             _ => null,

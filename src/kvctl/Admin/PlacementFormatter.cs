@@ -18,7 +18,7 @@ internal static class PlacementFormatter
     {
         if (cluster?.ZoneSummary is { } summary)
         {
-            session.Print(TextFormat.Wrap(TerminalEscaper.Line(summary), session.Io.WrapWidth) + "\n");
+            session.PrintWrapped(TerminalEscaper.Line(summary));
         }
     }
 

@@ -74,7 +74,7 @@ internal static class StatusCommand
         string parts = string.Join(", ", memory.Parts!.Select(part => $"{part.Key} {Size(part.Value)}"));
         string line = $"memory of {fullest.Name}: {Size(memory.UsedBytes)} of {Size(memory.LimitBytes)} ({parts}); "
             + $"quota: {Size(status.Quota?.UsedBytes)} of {Size(status.Quota?.LimitBytes)}";
-        session.Print(TextFormat.Wrap(line, session.Io.WrapWidth) + "\n");
+        session.PrintWrapped(line);
 
         static string Size(long? bytes) => TopCommand.Size(bytes).Trim();
     }
@@ -89,7 +89,7 @@ internal static class StatusCommand
 
         foreach (IGrouping<string, string> names in view.Rows.GroupBy(row => DescribeDataKeys(row.Status), row => row.Name ?? "a member without a name"))
         {
-            session.Print(TextFormat.Wrap($"data key of {string.Join(", ", names)}: {names.Key}", session.Io.WrapWidth) + "\n");
+            session.PrintWrapped($"data key of {string.Join(", ", names)}: {names.Key}");
         }
     }
 

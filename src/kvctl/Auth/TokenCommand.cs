@@ -24,7 +24,7 @@ internal static class TokenCommand
     private static Command CreateCreate()
     {
         var name = new TextArgument("NAME", "The token's name.");
-        var roles = new Option<string[]>("--role") { Description = "A role; may be given several times.", HelpName = "ROLE" };
+        Option<string[]> roles = SharedOptions.Repeatable("--role", "ROLE", "A role.");
         DurationOption ttl = SharedOptions.Ttl("DURATION", "The time to live, such as 720h. Default: no expiry.");
         var command = new Command("create", "Creates a token and prints it. It cannot be shown again.") { name, roles, ttl };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>

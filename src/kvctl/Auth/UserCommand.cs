@@ -31,7 +31,7 @@ internal static class UserCommand
     private static Command CreateAdd()
     {
         TextArgument name = Name();
-        var roles = new Option<string[]>("--role") { Description = "A role; may be given several times. root has full access.", HelpName = "ROLE" };
+        Option<string[]> roles = SharedOptions.Repeatable("--role", "ROLE", "A role; root has full access.");
         var noPassword = new FlagOption("--no-password",
             "The user needs a rule of an issuer, or a client certificate of this common name, or one that has no common name but this DNS name.");
         var command = new Command("add", $"Creates a user. The password comes from {NewPasswordVariable}, or from a prompt.") { name, roles, noPassword };

@@ -1,7 +1,6 @@
 using RaftStore.Backup;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
-using RaftStore.Kvctl.Terminal;
 using RaftStore.Raft;
 
 namespace RaftStore.Kvctl.Backups;
@@ -40,21 +39,11 @@ internal sealed class ArchiveOptions
             $"{catalog.Cluster} ({(catalog.Manifest is { Members: [_, ..] members } ? $"members {members}; " : "")}last written at "
             + $"{ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Concat(catalog.Missing).Max(file => file.Time))})")));
 
-    /// <summary>Reports progress once a second, and stops the work when the user interrupts it.</summary>
+    /// <inheritdoc cref="Session.ReadProgress" path="/summary"/>
     public static Action<int> Progress(Session session, IEnumerable<ArchiveFile> files, CancellationToken cancellationToken)
     {
-        long totalBytes = files.Sum(file => file.Bytes);
-        long readBytes = 0;
-        ProgressTimer progress = new(periodMs: 1000);
-        return bytes =>
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            readBytes += bytes;
-            if (!session.IsJson && readBytes >> 20 > 0 && progress.TryPass())
-            {
-                session.Note($"read {readBytes >> 20} of {Math.Max(readBytes, totalBytes) >> 20} MiB");
-            }
-        };
+        long total = files.Sum(file => file.Bytes) >> 20;
+        return session.ReadProgress(read => $"read {read} of {Math.Max(read, total)} MiB", cancellationToken);
     }
 
     public void AddTo(Command command)

@@ -32,12 +32,13 @@ internal static class LockCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            if (session.Parsed.GetValue(program) is ["", ..])
+            string[]? words = session.Parsed.GetValue(program);
+            if (words is ["", ..])
             {
                 throw new UsageException("COMMAND is empty; name a program after --");
             }
 
-            if (session.Parsed.GetValue(program) is [_, ..] words)
+            if (words is [_, ..])
             {
                 RefuseInvalidUtf8(words);
             }
@@ -53,7 +54,7 @@ internal static class LockCommand
                 return ExitCode.NotFound;
             }
 
-            if (session.Parsed.GetValue(program) is [var file, .. var arguments])
+            if (words is [var file, .. var arguments])
             {
                 return await RunAsync(session, held, file, arguments, cancellationToken);
             }

@@ -207,8 +207,28 @@ internal sealed class Session : IDisposable
         }
     }
 
+    /// <summary>Prints a paragraph, wrapped to the terminal's width.</summary>
+    public void PrintWrapped(string text) => Print(TextFormat.Wrap(text, Io.WrapWidth) + "\n");
+
     /// <summary>Writes a result to standard output: as a line of JSON with <c>-o json</c>, and otherwise as <paramref name="text"/>.</summary>
     public void Print<T>(T result, JsonTypeInfo<T> type, string text) => Print(IsJson ? Json.Line(result, type) : text);
+
+    /// <summary>Returns a callback for the length of each block that is read. It reports the progress, and stops the work if the user interrupts it.</summary>
+    /// <param name="describe">Makes a note from the mebibytes so far.</param>
+    public Action<int> ReadProgress(Func<long, string> describe, CancellationToken cancellationToken)
+    {
+        long readBytes = 0;
+        ProgressTimer progress = new();
+        return bytes =>
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            readBytes += bytes;
+            if (!IsJson && readBytes >> 20 > 0 && progress.TryPass())
+            {
+                Note(describe(readBytes >> 20));
+            }
+        };
+    }
 
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
     public void Note(string line) => Io.Note(line);

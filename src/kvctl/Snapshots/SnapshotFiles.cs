@@ -108,22 +108,6 @@ internal static class SnapshotFiles
         return read(reader);
     }
 
-    /// <summary>Reports the bytes of all passes over a file, once a second.</summary>
-    private static Action<int> Progress(Session session, CancellationToken cancellationToken)
-    {
-        long readBytes = 0;
-        ProgressTimer progress = new(periodMs: 1000);
-        return bytes =>
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            readBytes += bytes;
-            if (!session.IsJson && progress.TryPass())
-            {
-                session.Note($"checking and reading the snapshot: {readBytes >> 20} MiB so far");
-            }
-        };
-    }
-
     /// <summary>Passes the file's path to <c>run</c>, or that of a copy that can be read in any order, and turns errors into exit codes.</summary>
     /// <param name="createTemporary">Creates the file for a copy.</param>
     private static async Task<int> WithFileAsync(
@@ -134,7 +118,7 @@ internal static class SnapshotFiles
         try
         {
             IFileSystem files = LocalDisk.Open();
-            Action<int> progress = Progress(session, cancellationToken);
+            Action<int> progress = session.ReadProgress(read => $"checking and reading the snapshot: {read} MiB so far", cancellationToken);
             await using FileStream? unpacked = CompressedFile.Unpack(files, path, createTemporary, progress);
             return run(files, unpacked is null ? path : TemporaryFile.PathOf(unpacked), progress);
         }

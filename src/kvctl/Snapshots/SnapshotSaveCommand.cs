@@ -124,7 +124,7 @@ internal static class SnapshotSaveCommand
     {
         private const int MaxUnsyncedBytes = 2 << 20;
 
-        private readonly ProgressTimer _progress = new(periodMs: 1000);
+        private readonly ProgressTimer _progress = new();
         private long _syncedBytes;
 
         public void Report(long value)

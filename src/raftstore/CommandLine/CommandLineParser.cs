@@ -22,6 +22,14 @@ internal sealed class CommandLineParser
         _options.ForEach(_root.Add);
     }
 
+    /// <summary>Says that an option has no value, or several; null for any other error.</summary>
+    public static string? DescribeValueCount(ParseError error) => error.SymbolResult switch
+    {
+        OptionResult { Tokens.Count: 0, Option: var option } => $"{option.Name} needs a value: {option.HelpName}.",
+        OptionResult { Tokens.Count: > 1, Option: var option } => $"{option.Name} is given twice. Leave one out.",
+        _ => null,
+    };
+
     /// <summary>Reads the arguments.</summary>
     /// <param name="values">Receives the settings by name.</param>
     /// <param name="output">Where <c>--help</c> and <c>--version</c> write.</param>
@@ -41,12 +49,7 @@ internal sealed class CommandLineParser
 
         if (result.Errors is [var error, ..])
         {
-            throw new SettingsException(error.SymbolResult switch
-            {
-                OptionResult { Tokens.Count: 0, Option: var option } => $"{option.Name} needs a value: {option.HelpName}.",
-                OptionResult { Tokens.Count: > 1, Option: var option } => $"{option.Name} is given twice. Leave one out.",
-                _ => error.Message.ReplaceLineEndings(" "),
-            });
+            throw new SettingsException(DescribeValueCount(error) ?? error.Message.ReplaceLineEndings(" "));
         }
 
         if (result.Action is HelpAction)

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using RaftStore.Cluster.Settings;
+using RaftStore.Daemon.CommandLine;
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Recovery;
 using RaftStore.Storage;
@@ -68,16 +69,18 @@ internal static class RecoverCommand
 
     private static string NotANumber(Option option) => $"{option.Name} must be a whole number, 0 or more.";
 
-    private static string Describe(ParseResult parsed) => parsed.UnmatchedTokens is [var unknown, ..]
-        ? unknown.StartsWith('-') ? $"there is no '{unknown}'. See raftstore {Name} --help."
-            : $"'{unknown}' does not follow a flag: to name the data directory, use --data {unknown}."
-        : parsed.Errors[0].SymbolResult switch
+    private static string Describe(ParseResult parsed)
+    {
+        if (parsed.UnmatchedTokens is [var unknown, ..])
         {
-            OptionResult { Tokens.Count: 0, Option: var option } => $"{option.Name} needs a value: {option.HelpName}.",
-            OptionResult { Tokens.Count: > 1, Option: var option } => $"{option.Name} is given twice. Leave one out.",
-            OptionResult { Option: var option } => NotANumber(option),
-            _ => parsed.Errors[0].Message,
-        };
+            return unknown.StartsWith('-')
+                ? $"there is no '{unknown}'. See raftstore {Name} --help."
+                : $"'{unknown}' does not follow a flag: to name the data directory, use --data {unknown}.";
+        }
+
+        ParseError error = parsed.Errors[0];
+        return CommandLineParser.DescribeValueCount(error) ?? (error.SymbolResult is OptionResult given ? NotANumber(given.Option) : error.Message);
+    }
 
     private static void Recover(string path, string? keyFile, long? bump, long? beforeIndex, bool isDryRun, bool acceptsReadReplica, TextWriter output)
     {

@@ -15,11 +15,11 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Auth", "auth", RequiredPermission.Auth);
-        routes.MapGetAndHead("/v1/auth/issuers", ListIssuersAsync)
+        routes.MapGetAndHead("/v1/auth/issuers", auth.Show(common, rules => new IssuerList([.. rules.Issuers.Select(AccessJson.ToIssuerInfo)], rules.Revision)))
             .Describe<IssuerList>("List the issuers whose tokens are logins");
         routes.MapDelete("/v1/auth/issuers/{name}", DeleteIssuerAsync)
             .Describe<NameResponse>("Delete an issuer, and the people who have signed on there");
-        routes.MapGetAndHead("/v1/auth/access", ExportAsync)
+        routes.MapGetAndHead("/v1/auth/access", auth.Show(common, AccessJson.ToFile))
             .Describe<AccessFile>("Read all roles, users and issuers, without secrets");
         routes.MapPost<ApplyAccessRequest>("/v1/auth/access", ApplyAsync, FileLimits).WithBodyLimit(BodyLimits.Json(MaxFileBytes))
             .Describe<ApplyAccessRequest, ApplyAccessResponse>("Create or change roles, users and issuers, in one change");
@@ -33,13 +33,6 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
             .Describe<SignOnFinishRequest, NewTokenResponse>("Exchange an issuer's code for a token");
     }
 
-    /// <summary>Handles <c>GET /v1/auth/issuers</c>.</summary>
-    private async ValueTask<Problem?> ListIssuersAsync(HttpContext context, ApiRequest request)
-    {
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused ?? Write(context, new IssuerList([.. rules!.Issuers.Select(AccessJson.ToIssuerInfo)], rules.Revision));
-    }
-
     /// <summary>Handles <c>DELETE /v1/auth/issuers/{name}</c>.</summary>
     private async ValueTask<Problem?> DeleteIssuerAsync(HttpContext context, ApiRequest request)
     {
@@ -47,13 +40,6 @@ internal sealed class AccessEndpoints(AuthService auth, AccessService access, Si
         Problem? refused = AuthJson.CheckName(name) ?? await auth.ChangeAsync(request.Call, rules => rules.FindIssuer(name) is { } issuer
             ? AccessPlan.RemoveIssuer(rules, issuer) : AuthChangeResult.Refuse(ProblemType.IssuerNotFound, $"There is no issuer '{name}'."));
         return refused ?? Write(context, new NameResponse(name));
-    }
-
-    /// <summary>Handles <c>GET /v1/auth/access</c>.</summary>
-    private async ValueTask<Problem?> ExportAsync(HttpContext context, ApiRequest request)
-    {
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused ?? Write(context, AccessJson.ToFile(rules!));
     }
 
     /// <summary>Handles <c>POST /v1/auth/access</c>.</summary>

@@ -30,7 +30,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         routes.MapPost<LoginRequest>("/v1/auth/login", LogInAsync).RequirePermission(RequiredPermission.None).WithMetricName("login")
             .Describe<LoginRequest, NewTokenResponse>("Exchange a password for a token");
 
-        routes.MapGetAndHead("/v1/auth/users", ListUsersAsync)
+        routes.MapGetAndHead("/v1/auth/users", auth.Show(common, AuthJson.ToUserList))
             .Describe<UserList>("List the users");
         RouteGroupBuilder user = routes.MapGroup("").RequirePermission(RequiredPermission.Auth | RequiredPermission.OrSelf);
         user.MapGetAndHead("/v1/auth/users/{name}", HandleUserAsync)
@@ -40,7 +40,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         user.MapDelete("/v1/auth/users/{name}", HandleUserAsync)
             .Describe<NameResponse>("Delete a user");
 
-        routes.MapGetAndHead("/v1/auth/roles", ListRolesAsync)
+        routes.MapGetAndHead("/v1/auth/roles", auth.Show(common, rules => new RoleList([.. rules.Roles.Select(AuthJson.ToRoleInfo)])))
             .Describe<RoleList>("List the roles");
         routes.MapGetAndHead("/v1/auth/roles/{name}", HandleRoleAsync)
             .Describe<RoleInfo>("Read a role");
@@ -49,7 +49,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         routes.MapDelete("/v1/auth/roles/{name}", HandleRoleAsync)
             .Describe<NameResponse>("Delete a role");
 
-        routes.MapGetAndHead("/v1/auth/tokens", ListTokensAsync)
+        routes.MapGetAndHead("/v1/auth/tokens", auth.Show(common, AuthJson.ToTokenList))
             .Describe<TokenList>("List the tokens");
         routes.MapPost<CreateTokenRequest>("/v1/auth/tokens", CreateTokenAsync)
             .Describe<CreateTokenRequest, NewTokenResponse>("Create a token for a machine");
@@ -69,13 +69,6 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     {
         (NewToken? made, Problem? refused) = await auth.LogInAsync(request.Call, body.User, body.Password, context.RequestAborted);
         return refused ?? Write(context, AuthJson.ToResponse(made!));
-    }
-
-    /// <summary>Handles <c>GET /v1/auth/users</c>.</summary>
-    private async ValueTask<Problem?> ListUsersAsync(HttpContext context, ApiRequest request)
-    {
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused ?? Write(context, new UserList([.. rules!.Accounts.Where(account => !account.IsToken).Select(AuthJson.ToUserInfo)]));
     }
 
     /// <summary>Handles <c>/v1/auth/users/{name}</c>.</summary>
@@ -103,13 +96,6 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
         (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
         return refused ?? ((rules!.FindUser(name) ?? rules.FindPerson(name)) is { } user ? Write(context, AuthJson.ToUserInfo(user)) : NoUser(name));
-    }
-
-    /// <summary>Handles <c>GET /v1/auth/roles</c>.</summary>
-    private async ValueTask<Problem?> ListRolesAsync(HttpContext context, ApiRequest request)
-    {
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused ?? Write(context, new RoleList([.. rules!.Roles.Select(AuthJson.ToRoleInfo)]));
     }
 
     /// <summary>Handles <c>/v1/auth/roles/{name}</c>.</summary>
@@ -144,13 +130,6 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
         (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
         return refused ?? (rules!.FindRole(name) is { } found ? Write(context, AuthJson.ToRoleInfo(found)) : NoRole(name));
-    }
-
-    /// <summary>Handles <c>GET /v1/auth/tokens</c>.</summary>
-    private async ValueTask<Problem?> ListTokensAsync(HttpContext context, ApiRequest request)
-    {
-        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
-        return refused ?? Write(context, new TokenList([.. rules!.Accounts.Where(account => account.IsToken).Select(AuthJson.ToTokenInfo)]));
     }
 
     /// <summary>Handles <c>POST /v1/auth/tokens</c>.</summary>

@@ -33,6 +33,13 @@ internal static class AuthJson
         return common.WriteJson(response, body);
     }
 
+    /// <summary>A handler that reads the access rules, and responds with what <paramref name="select"/> makes of them.</summary>
+    public static ApiHandler Show<T>(this AuthService auth, CommonHeaders common, Func<AuthView, T> select) => async (context, request) =>
+    {
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
+        return refused ?? common.WriteUncachedJson(context.Response, select(rules!));
+    };
+
     /// <summary>Checks the name of a user, a role, a token or an issuer.</summary>
     /// <returns>The error, or null.</returns>
     public static Problem? CheckName(string name) => AuthRecord.IsPlainName(name) ? null
@@ -68,7 +75,10 @@ internal static class AuthJson
 
     public static UserInfo ToUserInfo(AuthAccount user) => new(user.Name, user.Roles, user.HasPassword, user.Issuer);
 
-    public static TokenInfo ToTokenInfo(AuthAccount token) => new(token.Name, token.Roles, ToTime(token.ExpiresMs));
+    public static UserList ToUserList(AuthView rules) => new([.. rules.Accounts.Where(account => !account.IsToken).Select(ToUserInfo)]);
+
+    public static TokenList ToTokenList(AuthView rules) =>
+        new([.. rules.Accounts.Where(account => account.IsToken).Select(token => new TokenInfo(token.Name, token.Roles, ToTime(token.ExpiresMs)))]);
 
     public static NewTokenResponse ToResponse(NewToken token, string? name = null) => new(token.Token, ToTime(token.ExpiresMs), name);
 
