@@ -148,15 +148,9 @@ public sealed class KvStore : IDisposable
             throw new UnknownCommandException(error) { IsRulesUpgrade = CommandRegistry.Find(command) is CommandKind<UpgradeRulesCommand> };
         }
 
-        if (_state.Rules != RulesVersion.None)
+        if (_state.Rules == RulesVersion.None && !(CommandLayout.TryRead(command, out UpgradeRulesCommand first) && first.Version >= RulesVersion.Oldest))
         {
-            return;
-        }
-
-        RulesVersion named = CommandLayout.TryRead(command, out UpgradeRulesCommand first) ? first.Version : RulesVersion.None;
-        if (named < RulesVersion.Oldest)
-        {
-            throw new UnknownCommandException(RulesVersionTable.TooOld(named)) { IsTooOld = true };
+            throw new UnknownCommandException(RulesVersionTable.TooOld) { IsTooOld = true };
         }
     }
 

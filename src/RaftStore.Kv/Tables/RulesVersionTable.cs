@@ -3,6 +3,11 @@ namespace RaftStore.Kv.Tables;
 /// <summary>Stores the active <see cref="RulesVersion"/>.</summary>
 internal sealed class RulesVersionTable : StateTable
 {
+    /// <summary>Why data from before <see cref="RulesVersion.Oldest"/> is refused, and what to do.</summary>
+    internal const string TooOld = "An older version of RaftStore wrote this data, and this version cannot use it. Nothing was changed. If that was "
+        + "1.0.0-rc.1 or later, run the older version and kvctl snapshot save, then kvctl snapshot restore of this version. "
+        + "See 'Older data' in docs/upgrades.md.";
+
     private RulesVersionView _view = new(RulesVersion.None);
 
     internal RulesVersion Version
@@ -29,23 +34,13 @@ internal sealed class RulesVersionTable : StateTable
     {
         if (format < (uint)oldest)
         {
-            throw new FormatException(TooOld((RulesVersion)format));
+            throw new FormatException(TooOld);
         }
 
         if (format > (uint)RulesVersion.Latest)
         {
             throw new FormatException($"This data needs rules version {format}. Use a newer version of RaftStore.");
         }
-    }
-
-    /// <summary>Why data from before <see cref="RulesVersion.Oldest"/> is refused, and what to do.</summary>
-    internal static string TooOld(RulesVersion writer)
-    {
-        string wayOut = writer >= RulesVersion.OldestRestorable
-            ? "To move the data, run the older version and kvctl snapshot save, then kvctl snapshot restore of this version."
-            : "To move the keys, run the older version and kvctl export, then kvctl import into a new cluster.";
-        return $"An older version of RaftStore wrote this data, and this version cannot use it. Nothing was changed. {wayOut} "
-            + "See 'Older data' in docs/upgrades.md.";
     }
 
     /// <summary>Checks that a restored state has rules. Only the empty state from before a log's first command has none.</summary>

@@ -23,15 +23,14 @@ public sealed class RulesVersionTests : IDisposable
     }
 
     [Theory]
-    [InlineData(RulesVersion.None, "kvctl export")]
-    [InlineData(RulesVersion.OldestRestorable - 1, "kvctl export")]
-    [InlineData(RulesVersion.Oldest - 1, "kvctl snapshot save")]
-    public void Log_BeginsWithAWriteOrOlderRules_IsRefusedWithAdvice(RulesVersion named, string advice)
+    [InlineData(RulesVersion.None)]
+    [InlineData(RulesVersion.Oldest - 1)]
+    public void Log_BeginsWithAWriteOrOlderRules_IsRefusedWithAdvice(RulesVersion named)
     {
         UnknownCommandException refusal = Assert.Throws<UnknownCommandException>(() => named == RulesVersion.None ? Put() : Upgrade(named));
 
         Assert.True(refusal.IsTooOld);
-        Assert.Contains(advice, refusal.Message);
+        Assert.Contains("kvctl snapshot save", refusal.Message);
         Assert.Equal(0, _store.Current.AppliedIndex);
     }
 
@@ -61,7 +60,6 @@ public sealed class RulesVersionTests : IDisposable
     // The changed setting makes the state differ from the empty one, which needs no rules.
     [Theory]
     [InlineData(RulesVersion.None, "no rules version")]
-    [InlineData(RulesVersion.OldestRestorable - 1, "kvctl export")]
     [InlineData(RulesVersion.Oldest - 1, "kvctl snapshot save")]
     [InlineData(RulesVersion.Latest + 1, "Use a newer version")]
     public void Snapshot_OfUnsupportedRules_IsRefused(RulesVersion rules, string advice)

@@ -21,15 +21,15 @@ internal static class GoldenData
 
     public static JsonNode Read(string folder, string file) => JsonNode.Parse(File.ReadAllBytes(Path.Combine(folder, file)))!;
 
-    /// <summary>Runs the server with these arguments. It must refuse the data directory with the advice, and change nothing in it.</summary>
-    public static async Task AssertRefusedUntouchedAsync(string data, string[] arguments, string advice)
+    /// <summary>Runs the server with these arguments. It must refuse the data directory with the way out, and change nothing in it.</summary>
+    public static async Task AssertRefusedUntouchedAsync(string data, string[] arguments)
     {
         await File.WriteAllTextAsync(Path.Combine(data, "snapshots", "unfinished.tmp"), "a start would remove this");
         string[] before = HashFiles(data);
         using IRunningProgram process = Launchers.Any.Start(arguments);
 
         Assert.Equal(3, await process.ExitCodeAsync());
-        Assert.Contains($"run the older version and {advice}", process.Output);
+        Assert.Contains("run the older version and kvctl snapshot save", process.Output);
         Assert.Equal(before, HashFiles(data));
     }
 

@@ -100,7 +100,7 @@ public sealed class GoldenDataTests : IDisposable
         RewriteLog(Node.DataPath, batches => [batches[0], WithCommand(batches[1], first)]);
 
         string[] start = ["--data", Node.DataPath, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress];
-        await GoldenData.AssertRefusedUntouchedAsync(Node.DataPath, start, namesRules ? "kvctl snapshot save" : "kvctl export");
+        await GoldenData.AssertRefusedUntouchedAsync(Node.DataPath, start);
     }
 
     // As after an upgrade to a build that judges one entry differently.

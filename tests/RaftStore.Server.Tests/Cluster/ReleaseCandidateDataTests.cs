@@ -70,8 +70,8 @@ public sealed class ReleaseCandidateDataTests : IDisposable
         string[] start = ["--data", data, "--data-key-file", KeyFile, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress];
         string[] recover = ["recover", "--data", data, "--data-key-file", KeyFile];
 
-        await GoldenData.AssertRefusedUntouchedAsync(data, start, "kvctl snapshot save");
-        await GoldenData.AssertRefusedUntouchedAsync(data, recover, "kvctl snapshot save");
+        await GoldenData.AssertRefusedUntouchedAsync(data, start);
+        await GoldenData.AssertRefusedUntouchedAsync(data, recover);
     }
 
     private static void AssertSame(JsonNode? expected, JsonNode? actual) => Assert.True(JsonNode.DeepEquals(expected, actual), actual?.ToJsonString());
