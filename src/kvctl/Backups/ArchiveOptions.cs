@@ -1,6 +1,7 @@
 using RaftStore.Backup;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
 using RaftStore.Raft;
 
 namespace RaftStore.Kvctl.Backups;

@@ -1,12 +1,12 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using RaftStore.Cluster.Settings;
-using RaftStore.Daemon.CommandLine;
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Recovery;
 using RaftStore.Storage;
 using RaftStore.Storage.Encryption;
 using RaftStore.Storage.Files;
+using CommandLineParser = RaftStore.Daemon.CommandLine.CommandLineParser;
 
 namespace RaftStore.Daemon.Recovery;
 
