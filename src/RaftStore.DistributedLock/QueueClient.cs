@@ -68,6 +68,21 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
     public async Task<bool> TryUpgradeAsync(string queue, ILockHandle claim, TimeSpan timeout, CancellationToken caller)
     {
         using CancellationTokenSource expiry = new(timeout, clock);
+        while (true)
+        {
+            try
+            {
+                return await JoinAsWriterAsync(queue, claim, expiry.Token, caller).ConfigureAwait(false);
+            }
+            catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted)
+            {
+                // The writer's key has left the queue, and another joins it.
+            }
+        }
+    }
+
+    private async Task<bool> JoinAsWriterAsync(string queue, ILockHandle claim, CancellationToken expiry, CancellationToken caller)
+    {
         QueueRule rule = QueueRule.Upgrade(queue);
         QueueRule reader = QueueRule.Read(queue);
         string key = rule.KeyPrefix + newId();
@@ -95,7 +110,7 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
                 put = txn.Fenced(claim).Put(key, value, lease: claim.Lease).CommitAsync(CancellationToken.None);
                 if (await put.WaitAsync(caller).ConfigureAwait(false) is { Succeeded: true } joined)
                 {
-                    bool isAdmitted = isFree || await WaitAsync(rule, key, joined.Revision, claim, expiry.Token, caller).ConfigureAwait(false);
+                    bool isAdmitted = isFree || await WaitAsync(rule, key, joined.Revision, claim, expiry, caller).ConfigureAwait(false);
                     isUpgraded = isAdmitted && !claim.Lost.IsCancellationRequested;
                     bool hasTimedOut = expiry.IsCancellationRequested && !claim.Lost.IsCancellationRequested;
                     return isUpgraded || hasTimedOut ? isUpgraded : throw ReadLockLost();

@@ -162,11 +162,7 @@ internal sealed class StatusLogger
             NodeLog.LogDamaged(_log, log.BeforeIndex, log.Reason, now.Term, now.AppliedIndex);
         }
 
-        if (now.HasLogSpace != before.HasLogSpace)
-        {
-            NoteLogSpace(now);
-        }
-
+        NoteLogSpace(before, now);
         if (!ReferenceEquals(now.AppliedConfiguration, before.AppliedConfiguration))
         {
             Timeline.MembersChanged(now.Term, before.AppliedConfiguration, now.AppliedConfiguration);
@@ -265,8 +261,13 @@ internal sealed class StatusLogger
         return member.HasPlacement ? $"{member.Name} ({string.Join(", ", placement.Where(part => part.Length > 0))})" : member.Name;
     }
 
-    private void NoteLogSpace(NodeStatus now)
+    private void NoteLogSpace(NodeStatus before, NodeStatus now)
     {
+        if (now.HasLogSpace == before.HasLogSpace)
+        {
+            return;
+        }
+
         if (now.HasLogSpace)
         {
             NodeLog.LogSpaceRecovered(_log, now.DurableIndex, now.Term);

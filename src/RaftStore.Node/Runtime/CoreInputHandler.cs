@@ -35,11 +35,11 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
 
         // A quarantined node takes no snapshot, so it cannot shorten its log. Once a snapshot is overdue, it reports its log as full, and a leader that needs
         // this node refuses puts. The space between full and the limit is for the entries that such a leader still needs, such as a change of members.
-        bool isOverdue = context.Divergence is not null && snapshots.IsLogLong(2);
-        context.IsLogAtLimit = isOverdue && snapshots.IsLogLong(3);
-        _core.Capacity = new Capacity(log.HasSpace && !isOverdue, !context.IsLowOnMemory);
+        _core.Capacity = new Capacity(log.HasSpace && !IsOverdue(2), !context.IsLowOnMemory);
         _core.Tick(context.NowMs);
     }
+
+    private bool IsOverdue(int factor) => context.Divergence is not null && snapshots.IsLogLong(factor);
 
     private void Handle(AppendEntries append)
     {
@@ -49,6 +49,7 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
             return;
         }
 
+        context.IsLogAtLimit = IsOverdue(3);
         int count = HasTooMuchToApply || context.IsLogAtLimit ? 0 : log.CountThatFits(append.Batches);
         if (count == 0)
         {

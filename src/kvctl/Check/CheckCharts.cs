@@ -48,13 +48,13 @@ internal sealed class CheckCharts
         double faultTop = LowerTop + (leaderRows * Row);
         double bottom = faultTop + (kinds.Length * Row);
         StringBuilder svg = new();
-        svg.Append(CultureInfo.InvariantCulture,
+        svg.Append(
             $"<svg class=\"chart\" viewBox=\"0 0 {Left + Width + 24} {bottom + 26}\" width=\"100%\" role=\"img\" aria-label=\"Operations, latency, leaders "
             + $"and faults over time\">\n<defs><pattern id=\"hatch\" width=\"7\" height=\"7\" patternUnits=\"userSpaceOnUse\" "
             + $"patternTransform=\"rotate(45)\"><rect fill=\"var(--fault)\" width=\"1.5\" height=\"7\"/></pattern></defs>\n");
         foreach (FaultInterval fault in _summary.Faults)
         {
-            svg.Append(CultureInfo.InvariantCulture,
+            svg.Append(
                 $"<rect fill=\"url(#hatch)\" opacity=\".35\" x=\"{N(X(fault.FromUs))}\" y=\"{RateTop}\" width=\"{N(X(fault.ToUs) - X(fault.FromUs))}\" "
                 + $"height=\"{N(bottom - RateTop)}\"/>");
         }
@@ -74,7 +74,7 @@ internal sealed class CheckCharts
         for (double at = 0; at <= seconds; at += step)
         {
             double x = X((long)(at * CheckRun.UnitsPerSecond));
-            svg.Append(CultureInfo.InvariantCulture,
+            svg.Append(
                 $"<line class=\"rule\" x1=\"{N(x)}\" x2=\"{N(x)}\" y1=\"{RateTop}\" y2=\"{N(bottom)}\"/><text class=\"soft\" x=\"{N(x)}\" "
                 + $"y=\"{N(bottom + 18)}\" text-anchor=\"middle\">{N(at)} s</text>");
         }
@@ -99,7 +99,7 @@ internal sealed class CheckCharts
                 if (count > 0)
                 {
                     y -= height;
-                    svg.Append(CultureInfo.InvariantCulture,
+                    svg.Append(
                         $"<rect class=\"{color}\" x=\"{N(Left + (i * Width / _buckets.Length))}\" y=\"{N(y)}\" width=\"{N(width)}\" "
                         + $"height=\"{N(Math.Max(0.8, height))}\"><title>{count} {word}</title></rect>");
                 }
@@ -108,10 +108,10 @@ internal sealed class CheckCharts
 
         (long from, long to) = _summary.LongestGap;
         double middle = (X(from) + X(to)) / 2;
-        svg.Append(CultureInfo.InvariantCulture,
+        svg.Append(
             $"<line stroke=\"var(--bad)\" stroke-width=\"3\" x1=\"{N(X(from))}\" x2=\"{N(Math.Max(X(to), X(from) + 2))}\" y1=\"{RateTop - 3}\" "
             + $"y2=\"{RateTop - 3}\"/>");
-        svg.Append(CultureInfo.InvariantCulture,
+        svg.Append(
             $"<text x=\"{N(Math.Clamp(middle, Left + 320, Left + Width - 130))}\" y=\"14\" text-anchor=\"middle\" style=\"fill:var(--bad)\">longest "
             + $"time without a write: {(to - from) / 1000} ms</text>\n");
     }
@@ -122,7 +122,7 @@ internal sealed class CheckCharts
         double highest = Math.Max(10_000, _buckets.Max(bucket => bucket.Percentile(0.99)));
         double decades = Math.Ceiling(Math.Log10(highest / LowestUs));
         double Y(double us) => LatencyTop + LatencyHeight - (LatencyHeight * Math.Clamp(Math.Log10(Math.Max(us, LowestUs) / LowestUs) / decades, 0, 1));
-        svg.Append(CultureInfo.InvariantCulture,
+        svg.Append(
             $"<text x=\"{Left}\" y=\"{LatencyTop - 8}\" class=\"tag\">Latency of responses</text><text x=\"{Left + 216}\" "
             + $"y=\"{LatencyTop - 8}\" style=\"fill:var(--ok)\">median</text><text x=\"{Left + 274}\" y=\"{LatencyTop - 8}\" "
             + $"style=\"fill:var(--p99)\">99 % are faster</text>");
@@ -140,13 +140,11 @@ internal sealed class CheckCharts
                     continue;
                 }
 
-                path.Append(CultureInfo.InvariantCulture,
-                    $"{(isOpen ? 'L' : 'M')}{N(Left + ((i + 0.5) * Width / _buckets.Length))} {N(Y(_buckets[i].Percentile(share)))}");
+                path.Append($"{(isOpen ? 'L' : 'M')}{N(Left + ((i + 0.5) * Width / _buckets.Length))} {N(Y(_buckets[i].Percentile(share)))}");
                 isOpen = true;
             }
 
-            svg.Append(CultureInfo.InvariantCulture,
-                $"<path d=\"{path}\" fill=\"none\" stroke=\"{color}\" stroke-width=\"1.6\" stroke-linejoin=\"round\" stroke-linecap=\"round\"/>\n");
+            svg.Append($"<path d=\"{path}\" fill=\"none\" stroke=\"{color}\" stroke-width=\"1.6\" stroke-linejoin=\"round\" stroke-linecap=\"round\"/>\n");
         }
     }
 
@@ -159,7 +157,7 @@ internal sealed class CheckCharts
             double from = X(led.FromUs);
             double width = Math.Max(1, X(i + 1 < _summary.Leaders.Count ? _summary.Leaders[i + 1].FromUs : _summary.DurationUs) - from - 1.5);
             string opacity = N(1 - (Array.IndexOf(names, led.Leader) % 3 * 0.25));
-            svg.Append(CultureInfo.InvariantCulture,
+            svg.Append(
                 $"<g><title>{Html.Escape(led.Leader)} leads term {led.Term} from {led.FromUs / 1e6:0.0} s</title><rect fill=\"var(--leader)\" "
                 + $"opacity=\"{opacity}\" rx=\"3\" x=\"{N(from)}\" y=\"{N(LowerTop + 3)}\" width=\"{N(width)}\" height=\"{Row - 6}\"/>");
             AppendInside(svg, led.Leader, from, width, LowerTop);
@@ -175,7 +173,7 @@ internal sealed class CheckCharts
         {
             double y = top + (Array.IndexOf(kinds, fault.Kind) * Row);
             double width = Math.Max(3, X(fault.ToUs) - X(fault.FromUs));
-            svg.Append(CultureInfo.InvariantCulture,
+            svg.Append(
                 $"<g><title>{Html.Escape($"{Name(fault.Kind)} {fault.What}, {fault.FromUs / 1e6:0.0} s to {fault.ToUs / 1e6:0.0} s")}</title><rect "
                 + $"fill=\"var(--fault)\" rx=\"3\" x=\"{N(X(fault.FromUs))}\" y=\"{N(y + 3)}\" width=\"{N(width)}\" height=\"{Row - 6}\"/>");
             AppendInside(svg, fault.What, X(fault.FromUs), width, y);
@@ -213,7 +211,7 @@ internal sealed class CheckCharts
         foreach ((double share, string label) in marks)
         {
             double y = top + height - (height * share);
-            svg.Append(CultureInfo.InvariantCulture,
+            svg.Append(
                 $"<line class=\"rule\" x1=\"{Left}\" x2=\"{Left + Width}\" y1=\"{N(y)}\" y2=\"{N(y)}\"/><text class=\"soft\" x=\"{Left - 8}\" "
                 + $"y=\"{N(y + 4)}\" text-anchor=\"end\">{label}</text>");
         }

@@ -19,7 +19,7 @@ internal static class CheckReport
         StringBuilder body = new();
         string css = summary.IsSuccess ? string.Empty : summary.Verdict is "undecided" or "states-unknown" ? " open" : " bad";
         body.Append($"<section class=\"verdict{css}\"><h1>Game day: <span>{Html.Escape(Headline(summary))}</span></h1>\n");
-        body.Append(CultureInfo.InvariantCulture,
+        body.Append(
             $"<p class=\"soft\">{summary.StartedUtc:yyyy-MM-dd HH:mm:ss} UTC, {summary.Nodes.Count} {(summary.Nodes.Count == 1 ? "node" : "nodes")}, "
             + $"{summary.Options.Clients} clients, {summary.DurationUs / 1e6:0.0} s</p>\n<div class=\"facts\">");
         foreach ((string value, string label) in Facts(summary))
@@ -195,7 +195,7 @@ internal static class CheckReport
                 ? "" :
                 $"{latencies[(int)Math.Min(latencies.Length - 1, latencies.Length * share)] / 1000.0:0.0} ms";
             int refused = group.Count(operation => operation.Outcome == OperationOutcome.Ok && operation.IsWrite && !operation.Changed);
-            body.Append(CultureInfo.InvariantCulture,
+            body.Append(
                 $"<tr><td>{group.Key}</td><td class=\"n\">{Number(latencies.Length)}</td><td class=\"n\">{(refused > 0 ? Number(refused) : "")}</td><td "
                 + $"class=\"n\">{Number(group.Count(operation => operation.Outcome == OperationOutcome.NotApplied))}</td><td "
                 + $"class=\"n\">{Number(group.Count(operation => operation.Outcome == OperationOutcome.Unknown))}</td><td class=\"n\">{At(0.5)}</td><td "
@@ -228,8 +228,7 @@ internal static class CheckReport
         body.Append("<section><h2>Leaders</h2><div class=\"scroll\"><table><tr><th>leader</th><th class=\"n\">term</th><th class=\"n\">since</th></tr>");
         foreach (LeaderTerm led in summary.Leaders.Take(MaxFaults))
         {
-            body.Append(CultureInfo.InvariantCulture,
-                $"<tr><td>{Html.Escape(led.Leader)}</td><td class=\"n\">{led.Term}</td><td class=\"n\">{led.FromUs / 1e6:0.0} s</td></tr>");
+            body.Append($"<tr><td>{Html.Escape(led.Leader)}</td><td class=\"n\">{led.Term}</td><td class=\"n\">{led.FromUs / 1e6:0.0} s</td></tr>");
         }
 
         body.Append("</table></div></section>\n");
@@ -246,7 +245,7 @@ internal static class CheckReport
             + "class=\"n\">from</th><th class=\"n\">to</th></tr>");
         foreach (FaultInterval fault in summary.Faults.Take(MaxFaults))
         {
-            body.Append(CultureInfo.InvariantCulture,
+            body.Append(
                 $"<tr><td>{fault.Kind.ToString().ToLowerInvariant()}</td><td>{Html.Escape(fault.What)}</td><td class=\"n\">{fault.FromUs / 1e6:0.0} "
                 + $"s</td><td class=\"n\">{fault.ToUs / 1e6:0.0} s</td></tr>");
         }
@@ -276,12 +275,12 @@ internal static class CheckReport
     {
         CheckRunOptions options = summary.Options;
         body.Append($"<section><h2>How it was run</h2><pre>{Html.Escape(options.CommandLine)}</pre>");
-        body.Append(CultureInfo.InvariantCulture,
+        body.Append(
             $"<p>Seed {options.Seed}, {options.Keys} keys written repeatedly, all under <code>{Html.Escape(options.Prefix)}</code>; clients gave up after "
             + $"{options.RequestTimeout.TotalMilliseconds:0} ms. Server version {Html.Escape(summary.Version ?? "unknown")}. "
             + $"{Environment.ProcessorCount} processors.</p><p>");
         body.Append(string.Join("<br>", summary.Nodes.Select(node => $"{Html.Escape(node.Name)} <code>{Html.Escape(node.Endpoint.ToString())}</code>")));
-        body.Append(CultureInfo.InvariantCulture,
+        body.Append(
             $"</p><p class=\"soft\">{summary.Result.Keys} keys, {summary.Result.Steps} steps of the search. {summary.Result.Pruned} writes with an unknown "
             + $"outcome were left out because nothing depends on them. A seed repeats the random choices but not their timing, so it does not repeat a "
             + $"run.</p></section>\n");

@@ -257,7 +257,7 @@ public sealed class JobFailureTests : IDisposable
         using TestCluster cluster = new(size: 1);
         TestNode node = cluster.Nodes[0];
         node.DllPath = ServerProgram.DllPath;
-        node.Start(["env", $"DOTNET_STARTUP_HOOKS={typeof(StartupHook).Assembly.Location}"]);
+        node.Start(["env", "--default-signal=HUP", $"DOTNET_STARTUP_HOOKS={typeof(StartupHook).Assembly.Location}"]);
         await cluster.AllReadyAsync();
         Assert.True(node.IsRunning, node.Output);
 

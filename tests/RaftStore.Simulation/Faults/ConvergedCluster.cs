@@ -28,6 +28,9 @@ internal sealed class ConvergedCluster(SimulatedWorld world)
     /// <summary>True if a running machine has a damaged disk. Such a machine may stop, or refuse to start again.</summary>
     public bool HasDamage => world.Present.Any(machine => machine.IsDamaged);
 
+    /// <summary>True if false hashes may still put a voter in quarantine. The operator then takes that voter away, in the middle of another fault.</summary>
+    public bool MayLoseVoter => world.Profile.Has(Fault.FalseHashes);
+
     public bool IsMajority(IEnumerable<SimulatedMachine> voters) => voters.Count() > Members.VoterIds.Length / 2;
 
     /// <summary>Waits until there is a leader, and all machines have its state.</summary>

@@ -21,7 +21,7 @@ internal sealed class CrashingLeaderFault(SimulatedWorld world)
     public void Check(ConvergedCluster cluster)
     {
         // Only some runs have this check, because it takes most of a virtual minute.
-        if (world.Seed % 28 is not (17 or 22) || cluster.HasDamage || !cluster.HasSpareVoter)
+        if (world.Seed % 28 is not (17 or 22) || cluster.HasDamage || cluster.MayLoseVoter || !cluster.HasSpareVoter)
         {
             return;
         }

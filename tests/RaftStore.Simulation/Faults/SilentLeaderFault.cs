@@ -18,7 +18,8 @@ internal sealed class SilentLeaderFault(SimulatedWorld world)
     public void Check(ConvergedCluster cluster)
     {
         // A preferred member would cause elections of its own.
-        if (!_random.OneIn(4) || cluster.HasDamage || !cluster.HasSpareVoter || cluster.Voters.Any(voter => voter.LeaderPriority is not null))
+        bool hasPreferred = cluster.Voters.Any(voter => voter.LeaderPriority is not null);
+        if (!_random.OneIn(4) || cluster.HasDamage || cluster.MayLoseVoter || !cluster.HasSpareVoter || hasPreferred)
         {
             return;
         }

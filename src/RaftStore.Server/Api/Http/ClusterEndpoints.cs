@@ -79,7 +79,11 @@ internal sealed class ClusterEndpoints(
         bool showsTotals = view is not null
             && request.Caller.PermissionsBy(view.Table<AuthView>(), host.Host).Admin.HasFlag(AdminPermissions.Metrics);
         Contracts.NodeStatus body = Describe(status, hash, showsTotals) with { DataKeys = dataKeys };
-        body = view is null ? body : WithStore(body, view, showsTotals);
+        if (view is not null)
+        {
+            body = WithStore(body, view, showsTotals);
+        }
+
         body = body with { Advice = health.FindAdvice(body, showsTotals) is { Count: > 0 } advice ? advice : null };
         return common.WriteJson(context.Response, body, view?.Revision ?? 0);
     }

@@ -55,7 +55,7 @@ public sealed class QuarantineTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void QuarantinedNode_LeaderKeepsItsWholeLog_StopsAcceptingEntries(bool restarts)
+    public void QuarantinedNode_LeaderKeepsItsWholeLog_AcceptsNoEntriesUntilItHasASnapshot(bool restarts)
     {
         TestCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
         for (int i = 0; i < ManyWrites; i++)
@@ -68,10 +68,13 @@ public sealed class QuarantineTests
             }
         }
 
-        cluster.Run(5000);
-
         Assert.InRange(wrong.Log.LogBytes, 3 * SnapshotLogBytes, 4 * SnapshotLogBytes);
         Assert.Equal(0, wrong.Status.SnapshotIndex);
+
+        cluster.Run(5000);
+
+        Assert.NotEqual(0, wrong.Replica.Counters.SnapshotsInstalled);
+        Assert.Equal(0, wrong.Replica.Counters.SnapshotsTaken);
         Assert.Equal(0, wrong.Replica.Core.UnappliedBytes);
     }
 
@@ -137,7 +140,7 @@ public sealed class QuarantineTests
             cluster.Commit(cluster.Leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes));
         }
 
-        cluster.Run(1000);
+        Assert.True(wrong.Replica.Core.LastEntry.Index < cluster.Leader.Replica.Core.CommitIndex);
         TestNode dead = losesLeader ? cluster.Leader : cluster.Followers.Single(node => node != wrong);
 
         dead.Kill();
