@@ -72,8 +72,7 @@ internal static class MemberCommand
                 text += $". If it does not run yet, start it with an empty data directory:\n{start}";
             }
 
-            PrintChange(session, done, text);
-            return ExitCode.Ok;
+            return PrintChange(session, done, text);
         });
         return command;
     }
@@ -87,8 +86,7 @@ internal static class MemberCommand
         {
             MemberChangeResponse done = await session.Client.Members.PromoteAsync(
                 member.GetValue(session), force.GetValue(session), cancellationToken);
-            PrintChange(session, done, $"{member.GetValue(session)} has a vote");
-            return ExitCode.Ok;
+            return PrintChange(session, done, $"{member.GetValue(session)} has a vote");
         });
         return command;
     }
@@ -111,8 +109,7 @@ internal static class MemberCommand
 
             MemberChangeResponse done = await session.Client.Members.UpdateAsync(member.GetValue(session), peer.GetValue(session),
                 client.GetValue(session), force.GetValue(session), cancellationToken);
-            PrintChange(session, done, $"{member.GetValue(session)} was changed");
-            return ExitCode.Ok;
+            return PrintChange(session, done, $"{member.GetValue(session)} was changed");
         });
         return command;
     }
@@ -126,8 +123,7 @@ internal static class MemberCommand
         {
             MemberChangeResponse done = await session.Client.Members.RemoveAsync(
                 member.GetValue(session), force.GetValue(session), cancellationToken);
-            PrintChange(session, done, $"{member.GetValue(session)} was removed");
-            return ExitCode.Ok;
+            return PrintChange(session, done, $"{member.GetValue(session)} was removed");
         });
         return command;
     }
@@ -186,9 +182,8 @@ internal static class MemberCommand
             MemberChangeResponse done = await session.Client.Members.ReplaceAsync(old, added, peer.GetValue(session)!, force.GetValue(session),
                 zone.GetValue(session), cancellationToken);
             string start = await DescribeStartAsync(session, done, added, peer.GetValue(session)!, old, cancellationToken);
-            PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n{start}"
+            return PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n{start}"
                 + (added == old ? "\nIf it was started with --cluster or --discover, that command works too." : ""));
-            return ExitCode.Ok;
         });
         return command;
     }
@@ -269,13 +264,15 @@ internal static class MemberCommand
 
     private static TextOption Peer() => new("--peer", "HOST:PORT", "The address that others will dial.") { Required = true };
 
-    private static void PrintChange(Session session, MemberChangeResponse done, string text)
+    private static int PrintChange(Session session, MemberChangeResponse done, string text)
     {
         session.Print(new(done.Id, done.Warning), AdminJson.Default.MemberChangeOutput, text + "\n");
         if (done.Warning is { } warning)
         {
             session.Note($"warning: {warning}");
         }
+
+        return ExitCode.Ok;
     }
 
     private static void Print(Session session, ClusterStatus cluster)

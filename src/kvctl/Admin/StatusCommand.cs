@@ -27,8 +27,7 @@ internal static class StatusCommand
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (!view.HasReachableNode && !session.IsJson)
         {
-            session.Note("status: " + view.DescribeUnreachable(session));
-            return ExitCode.Unavailable;
+            return view.ReportUnreachable(session, "status");
         }
 
         if (session.IsJson)

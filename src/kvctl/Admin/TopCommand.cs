@@ -58,8 +58,7 @@ internal static class TopCommand
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (!view.HasReachableNode)
         {
-            session.Note("top: " + view.DescribeUnreachable(session));
-            return ExitCode.Unavailable;
+            return view.ReportUnreachable(session, "top");
         }
 
         Dictionary<string, (long Revision, long At)> before = RevisionsIn(view);

@@ -249,7 +249,7 @@ internal sealed class BackupCommand
     private static DateTime? ParseTime(string? text) => text is null ? null
         : Moment.TryParse(text, out Moment? moment) && moment.Age is not null ? moment.Fix(DateTimeOffset.UtcNow).Time?.UtcDateTime
         : text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _]
-            && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out DateTimeOffset time) ? time.UtcDateTime
+            && DateTimeOffset.TryParse(text, out DateTimeOffset time) ? time.UtcDateTime
         : throw new UsageException($"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z, or an age, such as 10m");
 
     private static void PrintBackups(Session session, IEnumerable<BackupInfo> backups) => TablePrinter.Print(session.Io, ["time", "revision", "bytes", "name"],

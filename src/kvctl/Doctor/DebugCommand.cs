@@ -41,8 +41,7 @@ internal static class DebugCommand
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (!view.HasReachableNode)
         {
-            session.Note("debug bundle: " + view.DescribeUnreachable(session));
-            return ExitCode.Unavailable;
+            return view.ReportUnreachable(session, "debug bundle");
         }
 
         view = new ClusterView(view.ClusterId, view.Cluster, [.. view.Rows.Select(Redact)], view.ForeignNodes);

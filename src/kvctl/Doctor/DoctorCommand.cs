@@ -20,8 +20,7 @@ internal static class DoctorCommand
             ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
             if (!view.HasReachableNode && !session.IsJson)
             {
-                session.Note("doctor: " + view.DescribeUnreachable(session));
-                return ExitCode.Unavailable;
+                return view.ReportUnreachable(session, "doctor");
             }
 
             DoctorReport report = new(view);

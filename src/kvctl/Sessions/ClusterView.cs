@@ -1,5 +1,6 @@
 using RaftStore.Client;
 using RaftStore.Contracts;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
 
@@ -73,13 +74,14 @@ internal sealed class ClusterView(string? clusterId, ClusterStatus? cluster, IRe
         }
     }
 
-    /// <summary>The error message if no node responded.</summary>
-    public string DescribeUnreachable(Session session)
+    /// <summary>Says that no node responded, and returns the command's exit code.</summary>
+    public int ReportUnreachable(Session session, string command)
     {
         string asked = string.Join(", ", session.Endpoints.Select(endpoint => endpoint.Authority));
-        return ForeignNodes.Count > 0
-            ? $"no node of cluster {ClusterId} responded ({asked}). {Describe(ForeignNodes)}"
-            : $"no node responded ({asked}). Is the cluster up, and are these its addresses (--endpoints)?";
+        session.Note(ForeignNodes.Count > 0
+            ? $"{command}: no node of cluster {ClusterId} responded ({asked}). {Describe(ForeignNodes)}"
+            : $"{command}: no node responded ({asked}). Is the cluster up, and are these its addresses (--endpoints)?");
+        return ExitCode.Unavailable;
     }
 
     /// <summary>Lists the endpoints that belong to other clusters, with their cluster ids.</summary>
