@@ -34,6 +34,25 @@ public sealed class PlacementPublisherTests
     }
 
     [Fact]
+    public void Placement_FirstRequestIsLost_IsPublishedLater()
+    {
+        string zone = "";
+        TestCluster cluster = new(3, options => options with { Placement = new(zone) });
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode moved = cluster.Followers[0];
+        zone = "b";
+        moved.Kill();
+        cluster.Filter = (from, _, _, _) => from != moved.Id;
+        moved.Start();
+        cluster.Run(10_000);
+        Assert.Equal("", leader.Status.AppliedConfiguration.Find(moved.Id)!.Zone);
+
+        cluster.Filter = null;
+
+        cluster.RunUntil(() => leader.Status.AppliedConfiguration.Find(moved.Id)!.Zone == "b", "the zone is published");
+    }
+
+    [Fact]
     public void Change_WhileEveryNodePublishes_Succeeds()
     {
         TestCluster cluster = new(7, options => options with { Placement = new("a") });
