@@ -161,7 +161,8 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
             {
                 // Only a view that has the key can admit it. Any other view is too old, or shows a cluster that has been restored since.
                 long ownPosition = QueueRule.PositionOf(own);
-                (_position, _ahead) = (ownPosition, view.Values.Count(entry => rule.IsAhead(entry, ownPosition)));
+                _position = ownPosition;
+                _ahead = view.Values.Count(entry => rule.IsAhead(entry, ownPosition));
             }
             else
             {

@@ -200,7 +200,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
             MemoryQuotaBytes = record.MemoryQuotaBytes,
             DiskQuotaBytes = record.DiskQuotaBytes,
-            NeedsSnapshotAfter = record.NeedsSnapshotAfter,
+            NeededSnapshotIndex = record.NeededSnapshotIndex,
             UsedBytes = record.UsedBytes,
         };
         if (!record.IsLeader)

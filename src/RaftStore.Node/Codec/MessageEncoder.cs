@@ -149,7 +149,7 @@ internal static class MessageEncoder
         MaxRulesVersion = (int)response.MaxRulesVersion,
         MemoryQuotaBytes = response.MemoryQuotaBytes,
         DiskQuotaBytes = response.DiskQuotaBytes,
-        NeedsSnapshotAfter = response.NeedsSnapshotAfter,
+        NeededSnapshotIndex = response.NeededSnapshotIndex,
         UsedBytes = response.UsedBytes,
         IsLeader = response.View is not null,
         CommitIndex = response.View?.CommitIndex ?? 0,

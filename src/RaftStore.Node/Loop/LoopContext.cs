@@ -71,8 +71,8 @@ internal sealed class LoopContext
     /// <summary>True while the process is low on memory. A leader that is low on memory refuses commands that need more memory.</summary>
     public bool IsLowOnMemory { get; set; }
 
-    /// <summary>True if this node is quarantined, and has dropped the latest entries that it received, because its log is too long.</summary>
-    public bool IsLogAtLimit { get; set; }
+    /// <summary>The least index of a snapshot that this quarantined node needs from the leader; 0 if it needs none.</summary>
+    public long NeededSnapshotIndex { get; set; }
 
     /// <summary>The largest state for which this node's disk has ample space, in bytes; 0 if no compaction would help. Unlimited until measured.</summary>
     public long DiskQuotaBytes { get; set; } = KvLimits.None;

@@ -24,7 +24,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc, App
         MaxRulesVersion = context.Options.MaxRulesVersion,
         MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
         DiskQuotaBytes = context.DiskQuotaBytes,
-        NeedsSnapshotAfter = context.IsLogAtLimit ? context.Core.LastEntry.Index : 0,
+        NeededSnapshotIndex = context.NeededSnapshotIndex,
         UsedBytes = applier.Store?.Current.UsedBytes ?? 0,
     };
 

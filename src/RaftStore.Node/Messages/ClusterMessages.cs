@@ -16,8 +16,8 @@ internal sealed record ClusterStatusResponse(NodeId From, NodeId To, long Term, 
     /// <summary>The largest state for which the sender's disk has ample space, in bytes; 0 if no compaction would help. Unlimited until measured.</summary>
     public long DiskQuotaBytes { get; init; }
 
-    /// <summary>The sender's last index if it accepts no more entries until a later snapshot has replaced its log; otherwise 0.</summary>
-    public long NeedsSnapshotAfter { get; init; }
+    /// <summary>The least index of a snapshot that the sender needs to shorten its log; 0 if it needs none.</summary>
+    public long NeededSnapshotIndex { get; init; }
 
     /// <summary>The size of the sender's keys, history and tables, in bytes; 0 while it has no state.</summary>
     public long UsedBytes { get; init; }

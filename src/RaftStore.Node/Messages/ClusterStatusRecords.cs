@@ -47,9 +47,9 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(7)]
     public long DiskQuotaBytes { get; init; }
 
-    /// <inheritdoc cref="ClusterStatusResponse.NeedsSnapshotAfter"/>
+    /// <inheritdoc cref="ClusterStatusResponse.NeededSnapshotIndex"/>
     [ProtoMember(8)]
-    public long NeedsSnapshotAfter { get; init; }
+    public long NeededSnapshotIndex { get; init; }
 
     /// <summary>The size of the sender's keys, history and tables, in bytes; 0 while it has no state.</summary>
     [ProtoMember(9)]

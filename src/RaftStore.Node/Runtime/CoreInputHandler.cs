@@ -33,9 +33,10 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     {
         log.RefreshSpace();
 
-        // A quarantined node takes no snapshot, so it cannot shorten its log. Once a snapshot is overdue, it reports its log as full, and a leader that needs
-        // this node refuses puts. The space between full and the limit is for the entries that such a leader still needs, such as a change of members.
-        _core.Capacity = new Capacity(log.HasSpace && !IsOverdue(2), !context.IsLowOnMemory);
+        // A quarantined node takes no snapshot. Once one is overdue, its log counts as full until the leader has sent its own.
+        bool needsSnapshot = IsOverdue(2);
+        context.NeededSnapshotIndex = needsSnapshot ? snapshots.LatestIndex + 1 : 0;
+        _core.Capacity = new Capacity(log.HasSpace && !needsSnapshot, !context.IsLowOnMemory);
         _core.Tick(context.NowMs);
     }
 
@@ -49,8 +50,7 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
             return;
         }
 
-        context.IsLogAtLimit = IsOverdue(3);
-        int count = HasTooMuchToApply || context.IsLogAtLimit ? 0 : log.CountThatFits(append.Batches);
+        int count = HasTooMuchToApply || IsOverdue(3) ? 0 : log.CountThatFits(append.Batches);
         if (count == 0)
         {
             // Drop the new entries, because the log is full or too many entries are waiting to be applied. The remaining disk space is reserved for recording

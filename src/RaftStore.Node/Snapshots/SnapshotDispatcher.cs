@@ -33,8 +33,7 @@ internal sealed class SnapshotDispatcher(
     /// <summary>Sends a snapshot to a follower that needs entries that are no longer on disk.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
 
-    /// <summary>Sends a snapshot to a member that takes no entries, and so would never catch up. That is a quarantined member whose log is at its limit, or a
-    /// read replica that is out of memory, if the present state fits.</summary>
+    /// <summary>Sends a snapshot to a quarantined member whose log is full, or to a read replica that is out of memory if the present state fits.</summary>
     public void Unblock(ClusterStatusResponse report)
     {
         if (retention.InTransfer.ContainsKey(report.From))
@@ -42,9 +41,9 @@ internal sealed class SnapshotDispatcher(
             return;
         }
 
-        if (report.NeedsSnapshotAfter > 0 && report.NeedsSnapshotAfter < applier.Last.Index)
+        if (report.NeededSnapshotIndex > 0 && report.NeededSnapshotIndex <= applier.Last.Index)
         {
-            Send(report.From, report.NeedsSnapshotAfter + 1);
+            Send(report.From, report.NeededSnapshotIndex);
             return;
         }
 

@@ -188,7 +188,8 @@ internal sealed class SnapshotScheduler(
         if (metadata.LastIncluded.Index > LatestIndex)
         {
             LatestIndex = metadata.LastIncluded.Index;
-            (_latestBytes, _savedStateBytes) = (metadata.LengthBytes, null);
+            _latestBytes = metadata.LengthBytes;
+            _savedStateBytes = null;
             _isLatestDamaged = false;
         }
     }

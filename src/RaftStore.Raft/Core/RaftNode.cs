@@ -255,8 +255,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Replaces the log with a received snapshot. Call this once every chunk has arrived and the file is verified and durable.</summary>
-    /// <returns>False if this node has already committed everything in the snapshot. If the result is false, nothing has changed, and the caller deletes the
-    /// file. If the result is true, the caller must switch to the snapshot's state now, before it applies anything else.</returns>
+    /// <returns>False if this node has already committed everything in the snapshot. If the result is false, nothing has changed, and the caller keeps its
+    /// state. If the result is true, the caller must switch to the snapshot's state now, before it applies anything else.</returns>
     public bool InstallSnapshot(SnapshotMetadata snapshot)
     {
         if (snapshot.LastIncluded.Index <= CommitIndex)

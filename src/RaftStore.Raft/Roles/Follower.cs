@@ -308,7 +308,10 @@ internal sealed class Follower(CoreState state) : Role(state)
     private void OnInstallSnapshot(InstallSnapshot chunk)
     {
         SnapshotMetadata snapshot = chunk.Snapshot;
-        if (State.CommitIndex >= snapshot.LastIncluded.Index)
+
+        // A quarantined node takes no snapshots, so it needs the leader's file to shorten a full log.
+        bool needsFile = !State.MayLead && !State.Capacity.InLog;
+        if (State.CommitIndex >= snapshot.LastIncluded.Index && !needsFile)
         {
             // This node has already committed everything in the snapshot. Do not install the snapshot, because it would replace the state with an older one.
             State.Output.Send(new InstallSnapshotResponse(State.Id, chunk.From, State.Term, snapshot.LastIncluded, snapshot.LengthBytes));

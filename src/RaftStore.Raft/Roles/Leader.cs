@@ -178,7 +178,8 @@ internal sealed class Leader : Role
                 // The snapshot sender reports when the transfer ends. When an InstallSnapshot response arrives, the leader only records the follower's
                 // progress.
                 follower.SnapshotIndex = Math.Max(follower.SnapshotIndex, response.LastIncluded.Index);
-                (follower.SnapshotOffsetBytes, follower.IsCheckingSnapshot) = (response.NextOffsetBytes, response.IsChecking);
+                follower.SnapshotOffsetBytes = response.NextOffsetBytes;
+                follower.IsCheckingSnapshot = response.IsChecking;
                 break;
             case ReadIndexRequest request:
                 if (!_rounds.TryAdd(request.From, request.Id))

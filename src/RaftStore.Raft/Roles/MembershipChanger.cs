@@ -83,7 +83,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     {
         // Cap the elapsed time, so that a pause of this process does not make learners look silent.
         long elapsedMs = Math.Min(state.NowMs - _tickMs, state.Options.HeartbeatIntervalMs);
-        (_tickMs, _expired) = (state.NowMs, null);
+        _tickMs = state.NowMs;
+        _expired = null;
         foreach (Progress follower in replicator.Followers)
         {
             follower.CatchUp?.Tick(follower, state.Log.Last.Index, state.NowMs);

@@ -100,7 +100,9 @@ internal sealed partial class ClusterDirectory(string root)
         }
 
         int Field(int index) => int.Parse(fields[index].ValueSpan);
-        (Size, BasePort, InitialSize) = (Field(1), Field(2), Field(3));
+        Size = Field(1);
+        BasePort = Field(2);
+        InitialSize = Field(3);
         return true;
     }
 

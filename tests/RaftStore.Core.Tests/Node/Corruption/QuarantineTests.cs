@@ -79,7 +79,7 @@ public sealed class QuarantineTests
     }
 
     [Fact]
-    public void QuarantinedNode_BehindTheLeadersLog_InstallsItsSnapshotAndStaysQuarantined()
+    public void QuarantinedNode_LogGrows_KeepsTheLeadersSnapshotAndStaysQuarantined()
     {
         TestCluster cluster = Started(out TestNode wrong);
         for (int i = 0; i < ManyWrites; i++)
@@ -92,7 +92,7 @@ public sealed class QuarantineTests
             Assert.InRange(wrong.Log.LogBytes, 0, 4 * SnapshotLogBytes);
         }
 
-        Assert.NotEqual(0, wrong.Replica.Counters.SnapshotsInstalled);
+        Assert.NotEqual(0, wrong.Status.SnapshotIndex);
         Assert.Equal(0, wrong.Replica.Counters.SnapshotsTaken);
         Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));
         AdminOutcome transfer = cluster.Await(cluster.Leader.Replica.TransferLeadershipAsync(wrong.Id, cluster.NowMs + 5000));
@@ -101,21 +101,27 @@ public sealed class QuarantineTests
     }
 
     [Fact]
-    public void QuarantinedNode_NeededForTheQuorum_PutsAreRefusedButADeadVoterCanBeReplaced()
+    public void QuarantinedNode_NeededForTheQuorum_PutsGoOnAndADeadVoterCanBeReplaced()
     {
         TestCluster cluster = Started(out TestNode wrong);
         TestNode leader = cluster.Leader;
         TestNode dead = cluster.Followers.Single(node => node != wrong);
         dead.Kill();
-        WriteOutcome outcome = default;
-        for (int i = 0; i < ManyWrites && outcome.Reason == RefusalReason.None; i++)
+        for (int i = 0; i < ManyWrites; i++)
         {
-            outcome = cluster.Await(cluster.Write(leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes)));
-            cluster.Run(100);
+            WriteOutcome outcome = cluster.Await(cluster.Write(leader, "k", NodeSnapshotTests.ValueOf(i, ValueBytes)));
+            if (outcome.Reason != RefusalReason.None)
+            {
+                Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), (outcome.Certainty, outcome.Reason));
+                cluster.Run(5000);
+            }
+
+            cluster.Await(leader.Replica.WriteAsync(CompactCommand.Encode(leader.Replica.View!.Revision), cluster.NowMs + 5000));
+            cluster.Commit(leader, "small", "1");
+            Assert.InRange(wrong.Log.LogBytes, 0, 4 * SnapshotLogBytes);
         }
 
-        Assert.Equal((WriteCertainty.NotApplied, RefusalReason.DiskFull), (outcome.Certainty, outcome.Reason));
-        Assert.Equal(RefusalReason.None, cluster.Await(cluster.Read(leader)));
+        Assert.Equal(0, wrong.Replica.Counters.SnapshotsTaken);
 
         NodeId id = leader.Status.Configuration.NextId;
         LearnerAddition addition = new($"n{id}", $"peer{id}:1", "", AutoPromote: true, dead.Id, Instance: id.Value);
@@ -148,6 +154,28 @@ public sealed class QuarantineTests
 
         cluster.Commit(cluster.Leader, "k", "again");
         Assert.Equal(RefusalReason.None, cluster.Await(cluster.Read(cluster.Leader)));
+        Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));
+    }
+
+    // Defect: the node had every entry that the leader had committed, so it refused the leader's snapshot, and the next entry as well.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void QuarantinedNode_NeededWhenItsLogIsAtTheLimitWithoutLag_ClusterCommitsAgain(bool losesLeader)
+    {
+        TestCluster cluster = Started(out TestNode wrong, keptBytes: 1 << 30);
+        cluster.Commit(cluster.Leader, "k", NodeSnapshotTests.ValueOf(1, 4 * SnapshotLogBytes));
+        cluster.RunUntil(() => wrong.Replica.Core.CommitIndex == cluster.Leader.Replica.Core.CommitIndex, "the node has no lag");
+        TestNode dead = losesLeader ? cluster.Leader : cluster.Followers.Single(node => node != wrong);
+
+        dead.Kill();
+        cluster.Run(10_000);
+
+        cluster.Commit(cluster.Leader, "k", "again");
+        wrong.Kill();
+        wrong.Start();
+        cluster.Run(10_000);
+        cluster.Commit(cluster.Leader, "k", "after the restart");
         Assert.Equal(RefusalReason.Diverged, cluster.Await(cluster.Read(wrong)));
     }
 

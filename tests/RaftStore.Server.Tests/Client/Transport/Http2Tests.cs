@@ -95,9 +95,12 @@ public sealed class Http2Tests
         using ScriptedServer proxy = new(Reply.Json(200, """{"revision":7,"version":1,"deleted":1}"""));
         await using RaftStoreClient client = Clients.Default([proxy.Endpoint], options => options.ExactlyOnce = false);
 
-        await Concurrently.RunAsync(500, _ => client.PutAsync("k", "v"));
+        await Concurrently.RunAsync(500, i => client.PutAsync($"burst/{i}", "v"));
 
-        Assert.Equal(500, proxy.Requests.Count);
+        // A client of another test may still call this port, so only these keys count.
+        string[] targets = [.. proxy.Requests.Select(request => request.Target).Where(target => target.Contains("burst"))];
+        Assert.Distinct(targets);
+        Assert.Equal(500, targets.Length);
         Assert.InRange(proxy.Connections, 1, 40);
     }
 
